@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from urllib.parse import urlsplit
 
@@ -60,48 +61,42 @@ class RedisClient:
 
     def __init__(self, make: Callable[[], Any]) -> None:
         """Begin unconnected; *make* returns a new connection of redis-py."""
+        # Here, so that this module can be imported without them.
+        self._errors: Final[Any] = import_module("redis.exceptions")
+        self._pack: Final[Any] = import_module("hiredis").pack_command
         self._make = make
         self._connection: Any = None
 
     async def connect(self) -> None:
         """Connect."""
-        from redis.exceptions import RedisError
-
         connection = self._connection = self._make()
         try:
             await connection.connect()
-        except (RedisError, TimeoutError) as error:
+        except (self._errors.RedisError, TimeoutError) as error:
             raise _lost(error) from None
 
     async def send(self, commands: Sequence[tuple[Any, ...]]) -> None:
         """Send commands."""
-        import hiredis
-        from redis.exceptions import RedisError
-
-        pack: Any = hiredis.pack_command  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-
         connection = self._connection
         if connection is None or not connection.is_connected:
             # redis-py would connect again, and lost data would not be noticed.
             msg = "the connection is closed"
             raise ConnectionError(msg)
         try:
-            packed = b"".join(map(pack, commands))
+            packed = b"".join(map(self._pack, commands))
             await connection.send_packed_command(packed, check_health=False)
-        except RedisError as error:
+        except self._errors.RedisError as error:
             raise _lost(error) from None
 
     async def receive(self) -> Any:
         """Return the next reply."""
-        from redis.exceptions import NoScriptError, RedisError, ResponseError
-
         try:
             return await self._connection.read_response()
-        except NoScriptError as error:  # it learns the script with the next connection
+        except self._errors.NoScriptError as error:  # it learns the script with the next connection
             raise _lost(error) from None
-        except ResponseError as error:
+        except self._errors.ResponseError as error:
             return CommandFailed(str(error))
-        except RedisError as error:
+        except self._errors.RedisError as error:
             raise _lost(error) from None
 
     async def close(self) -> None:
@@ -137,9 +132,11 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
         return server.new_client, MODEL
     try:
         from redis.asyncio import ConnectionPool
-    except ModuleNotFoundError:
-        msg = f"{where} needs redis-py: pip install 'effactor[redis]'"
-        raise ModuleNotFoundError(msg, name="redis") from None
+
+        import_module("hiredis")
+    except ModuleNotFoundError as error:
+        msg = f"{where} needs redis-py and hiredis: pip install 'effactor[redis]'"
+        raise ModuleNotFoundError(msg, name=error.name) from None
     pool: Any = server
     if isinstance(server, str):
         if not server.startswith(("redis://", "rediss://", "unix://")):

@@ -13,7 +13,7 @@ from effactor_interpreters.brokers.redis.packing import to_bytes
 from effactor_interpreters.brokers.redis.script import FORMAT, SCRIPT, SHA
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from effactor_interpreters.brokers.redis.client import Client
 
@@ -180,7 +180,8 @@ class Session:
                     await self._greet(client)
                 pause = _SHORTEST_PAUSE
                 writing = asyncio.create_task(self._write(client), name=f"to {self.address}")
-                await self._read(client)
+                self._more.set()
+                await self._repeat(self._read, client)
             except Exception as caught:
                 error = caught
             finally:
@@ -268,17 +269,22 @@ class Session:
                 except OSError:
                     return  # `_read` hears of it, too
 
-    async def _read(self, client: Client) -> NoReturn:
-        self._more.set()
+    async def _repeat(self, read: Callable[[Client], Awaitable[None]], client: Client) -> NoReturn:
+        """Read again and again. `_stay` and the limit of `XREAD` make sure that a reply comes.
+
+        Raises:
+            TimeoutError: If none comes for longer than the patience.
+        """
         clock, due = asyncio.get_running_loop().time, 0.0
         async with asyncio.timeout(None) as limit:
             while True:
                 if clock() >= due:  # not each time, which costs more than the rest
                     due = clock() + self.patience / 10
-                    limit.reschedule(due + self.patience)  # `_stay` always has a call before that
-                self._take_result(await client.receive())
+                    limit.reschedule(due + self.patience)
+                await read(client)
 
-    def _take_result(self, result: Any) -> None:
+    async def _read(self, client: Client) -> None:
+        result = await client.receive()
         _, read, future = self._sent.popleft()
         if future.done():
             return  # the caller does not wait any more
@@ -342,9 +348,7 @@ class Session:
             try:
                 async with asyncio.timeout(CONNECTING):
                     await client.connect()
-                while True:
-                    await self._receive(client)
-                    await asyncio.sleep(0)  # replies are sent first: somebody waits for them
+                await self._repeat(self._receive, client)
             except (OSError, TimeoutError):
                 pass
             finally:
@@ -356,8 +360,7 @@ class Session:
         block = self._milliseconds // 3
         read = "XREAD", "COUNT", _AT_ONCE, "BLOCK", block, "STREAMS", self._inbox, self._heard
         await client.send([read])
-        async with asyncio.timeout(self.patience):
-            found = await client.receive()
+        found = await client.receive()
         if isinstance(found, CommandFailed):
             raise ConnectionError(str(found))
         for number, fields in found[0][1] if found else ():
@@ -369,6 +372,11 @@ class Session:
                 except Exception:
                     _log.exception("a message from Redis at %s could not be handled", self.address)
         self._tell_waiting()
+        # Replies are sent before the next read, because somebody waits for them: the handlers run
+        # in the next turn of the event loop, and `_write` in the turn after it.
+        await asyncio.sleep(0)
+        if self._queued:
+            await asyncio.sleep(0)
 
     async def heard(self, number: bytes) -> None:
         """Wait until the entry of this number, and all before it, have been received."""
