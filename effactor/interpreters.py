@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.messaging.messages import AgentMessage
     from effactor_interpreters.messaging.orchestrators import AsyncOrchestrator, QueuedOrchestrator
     from effactor_interpreters.moa.system import MoASystem
-    from effactor_interpreters.remote.mailbox import RedisMailbox
+    from effactor_interpreters.remote.mailbox.redis_mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
     from effactor_interpreters.runtime.engine.stepping import Request, Stepping, step
     from effactor_interpreters.runtime.engine.synchronous import run_free
@@ -152,7 +152,7 @@ _HOMES = {
     "RateLimitMiddleware": "effactor_interpreters.runtime.middleware.rate_limit",
     "Record": "effactor.traces.record",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
-    "RedisMailbox": "effactor_interpreters.remote.mailbox",
+    "RedisMailbox": "effactor_interpreters.remote.mailbox.redis_mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",
     "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
     "Request": "effactor_interpreters.runtime.engine.stepping",

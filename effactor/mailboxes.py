@@ -35,7 +35,7 @@ from effactor.actors.settings.mailboxes import (
 from effactor.public_names import public_names
 
 if TYPE_CHECKING:
-    from effactor_interpreters.remote.mailbox import RedisMailbox
+    from effactor_interpreters.remote.mailbox.redis_mailbox import RedisMailbox
 
 __all__ = [
     "FastMailbox",

@@ -31,11 +31,11 @@ def remote_address(path: str) -> RemoteAddress | None:
     if not is_remote:
         return None
     server, *segments = rest.split("/")
-    if "@" in server:
-        host = server.rpartition("@")[2]
+    port = server.rpartition("]")[2].partition(":")[2] or "0"
+    if "@" in server or "password=" in rest or not port.isdigit():
         msg = (
-            f"the address of an actor must not contain credentials: write {scheme}://{host}/..., "
-            "and give the credentials to the system's RedisBroker"
+            "the address of an actor must not contain credentials, and its port must be a number: "
+            "write redis://host/..., and give the credentials to the system's RedisBroker"
         )
         raise ValueError(msg)
     if scheme != "redis" or len(segments) < 2 or not all(segments) or not server:  # noqa: PLR2004

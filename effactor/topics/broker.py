@@ -199,6 +199,11 @@ class Broker(ABC):
         del system
         return _nothing
 
+    def is_at(self, server: str) -> bool:
+        """Return whether addresses with this server can name actors of the broker's systems."""
+        del server
+        return True
+
     def remote(self, system: Any, path: str) -> Any:
         """Return the local binding for an actor of another process.
 

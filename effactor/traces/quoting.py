@@ -25,6 +25,7 @@ _WHOLE: Final = 1_000_000  # characters of a value in which something is to be r
 _SORTED: Final = 1_000  # items of a set that are put in order
 _BITS: Final = 10_000  # Python refuses to write much larger integers in decimal
 
+_CREDENTIALS: Final = re.compile(r"://[^/\s:@]*:[^/\s]*@")
 _ADDRESS: Final = re.compile(r" at 0x[0-9A-Fa-f]+")
 
 
@@ -76,9 +77,12 @@ def one_line(text: str, width: int) -> str:
         width: Most characters; longer text ends in `...`.
 
     Returns:
-        The text with a space for every character that cannot be printed.
+        The text without the credentials of URLs, and with a space for every character that cannot
+        be printed.
     """
     line = redacted(text)[: width + 1]  # cut first: a message may hold megabytes
+    if "://" in line:
+        line = _CREDENTIALS.sub("://***@", line)
     if not line.isprintable():  # the usual case costs little
         line = printable(line).replace("\n", " ")
     return line if len(line) <= width else f"{line[: width - 3]}..."

@@ -90,7 +90,7 @@ def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kin
 async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
     async with ActorSystem(broker=RedisBroker(server.url, patience=2)) as system:
         with worker(server.url, "plain", "first") as lines:
-            until(lines, "ready")
+            await asyncio.to_thread(until, lines, "ready")
             target = ActorRef[int].at(f"{server.url}/workers/worker")
             assert await system.ask(target, 1) == 1
             asked = asyncio.ensure_future(system.ask(target, 2))
@@ -104,7 +104,7 @@ async def test_a_virtual_actor_of_a_killed_process_starts_elsewhere(server: Redi
     async with ActorSystem("workers", broker=broker) as system:
         registry = VirtualActorRegistry(system, RedisRegistryStore())
         with worker(server.url, "plain", "first") as lines:
-            until(lines, "ready")
+            await asyncio.to_thread(until, lines, "ready")
         assert await registry.ask(Worker, "ada", 1) == 1
 
 

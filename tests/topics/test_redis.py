@@ -488,13 +488,13 @@ def test_a_setting_of_a_wrong_type_is_refused(setting: Any) -> None:
 
 
 def test_data_of_another_version_is_refused(redis_server: RedisServer) -> None:
-    redis_server.do("SET", "later:format", 3)
+    redis_server.do("SET", "later:format", 99)
 
     async def main() -> None:
         async with ActorSystem("shop", broker=RedisBroker(redis_server.url, prefix="later:")):
             pass
 
-    with pytest.raises(PermissionError, match=r"format 3, not 2; use the same version .* prefix="):
+    with pytest.raises(PermissionError, match=r"99, not \d+; use the same version .* prefix="):
         asyncio.run(main())
 
 

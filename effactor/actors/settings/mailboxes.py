@@ -66,7 +66,7 @@ class Inbox(ABC):
     is_elsewhere: bool = False
     """Whether messages wait at a server: then all go there, also if the actor is idle.
 
-    Such an inbox is not checked, as others are: `close` must yield the asks that still wait.
+    Such an inbox is not checked, as others are: `close` must end or yield the asks that still wait.
     """
 
     @abstractmethod
@@ -105,6 +105,9 @@ class Inbox(ABC):
 
     def serve(self, actor: Any) -> None:  # noqa: B027 - as above
         """Store the owner of the inbox. *actor* is the runtime's object for the actor."""
+
+    async def connect(self) -> None:  # noqa: B027 - as above
+        """Connect to the server of an inbox that `is_elsewhere`. An exception fails `spawn`."""
 
     def sweep(self, withdrawn: Callable[[Queued], bool]) -> None:  # noqa: B027 - as above
         """Remove items that are no longer needed.

@@ -17,6 +17,9 @@ class RegistryStore(ABC):
     for the same key.
     """
 
+    is_exclusive: bool = False
+    """Whether an actor must not start if `put` fails, because another process may have it."""
+
     def serve(self, system: Any) -> None:  # noqa: B027 - few need it
         """Store the system of the actors."""
 

@@ -3,31 +3,25 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, final
+from math import inf
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.actors.remote_address import RemoteAddress, remote_address
-from effactor.errors import (
-    ActorNotFound,
-    ActorStopped,
-    AskLost,
-    Failed,
-    MailboxFull,
-    Undecodable,
-)
-from effactor_interpreters.brokers.redis.client import MODEL
-from effactor_interpreters.brokers.redis.json import decode, encode
+from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull
+from effactor_interpreters.brokers.redis.client import CONNECTING
+from effactor_interpreters.brokers.redis.json import encode
 from effactor_interpreters.remote.cells import RemoteCell
-from effactor_interpreters.remote.encoding import read_error, read_reply, write
+from effactor_interpreters.remote.encoding import write, write_options
 from effactor_interpreters.remote.hosted import HostedActors
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY
-from effactor_interpreters.runtime.messages.replies import Callback, handler_failed, when_settled
-from effactor_interpreters.runtime.streams.producer import END
+from effactor_interpreters.remote.pending import PendingRequests, Request
+from effactor_interpreters.runtime.messages.dead_letters import NOBODY, UNDELIVERED, arrived
+from effactor_interpreters.runtime.messages.replies import handler_failed, when_settled
 from effactor_interpreters.runtime.virtual.activation import forward
 
 if TYPE_CHECKING:
     from asyncio import Future
+    from collections.abc import Callable
 
     from effactor.actors.ref import ActorRef
     from effactor.topics.codecs import Codec
@@ -35,41 +29,26 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
-_MOST_UNSENT: Final = 10_000
+MOST_UNSENT: Final = 10_000
 """How many messages may wait here while the connection to the server is lost."""
 
 _PAUSE: Final = 0.5
-"""Seconds until it is looked again which process has a system, if several have one."""
+"""Seconds until it is looked again which process has a system."""
 
 _MOST_CELLS: Final = 10_000
 
 
-@dataclass(eq=False, slots=True)
-class _Sending:
-    """A message to another process.
+class _Sending(NamedTuple):
+    """A request, with what travels: the JSON of what is known about the message, and its own."""
 
-    Attributes:
-        number: Its place among all that this process sends.
-        envelope: The message in its envelope; None for a question about an actor.
-        path: The address of the actor.
-        reply: Where the reply goes; None for a message sent with `tell`.
-        about: What travels beside the message.
-        data: The message in JSON.
-        process: The process that has it; "" as long as it has none.
-    """
-
-    number: int
-    envelope: MessageEnvelope | None
-    path: str
-    reply: Any
-    about: dict[str, Any]
+    request: Request
+    header: bytes
     data: bytes
-    process: str = ""
 
     @property
-    def message(self) -> Any:
-        """The message."""
-        return None if self.envelope is None else self.envelope.message
+    def place(self) -> int:
+        """Its place among all that this process sends."""
+        return int(self.request.number.rpartition("/")[2])
 
 
 class _Way:
@@ -79,25 +58,30 @@ class _Way:
         self.process = process
         self.waiting: list[_Sending] = []
         self.since: float | None = None  # when it was first looked for the process
+        self.pause: asyncio.TimerHandle | None = None  # until it is looked for again
 
 
 @final
 class RemoteActors:
     """The actors of other processes, for the systems of this one."""
 
-    def __init__(self, session: Session, codec: Codec) -> None:
-        """Begin; *codec* knows types that messages do not declare."""
+    def __init__(self, session: Session, codec: Codec, is_at: Callable[[str], bool]) -> None:
+        """Begin.
+
+        Args:
+            session: The connection to the server.
+            codec: Knows types that messages do not declare.
+            is_at: Returns whether the server of an address is this one.
+        """
         self.hosted: Final = HostedActors(session, codec)
+        self.pending: Final = PendingRequests(session, codec)
         self._session = session
         self._codec = codec
+        self._is_at = is_at
         self._cells: dict[tuple[ActorSystem, str], RemoteCell] = {}
         self._ways: dict[str, _Way] = {}  # by the names of systems
-        self._asks: dict[str, _Sending] = {}  # that have no reply yet
-        self._count = 0
-        self._last: Future[Any] | None = None
-        session.receivers["reply"] = self._replied
-        session.beats.append(self._look_after_asks)
-        session.renewals.append(self._lose_asks)
+        self._reconnected = -inf
+        session.reconnections.append(self._note_reconnection)
 
     def cell(self, system: ActorSystem, path: str) -> RemoteCell:
         """Return what stands for the actor of an address.
@@ -107,8 +91,8 @@ class RemoteActors:
         """
         cell = self._cells.get((system, path))
         if cell is None:
-            there, here = _full(_parts(path).server), self._session.address
-            if here != MODEL and not here.startswith("/") and _full(here) != there:
+            there, here = _parts(path).server, self._session.address
+            if not self._is_at(there):
                 msg = (
                     f"{path} uses the server {there}, but this system uses {here}; create the "
                     f"system with a RedisBroker for {there}"
@@ -134,39 +118,37 @@ class RemoteActors:
             raise ActorNotFound(path, tuple(nearest))
         return cell.ref
 
+    async def finish(self) -> None:
+        """Wait for the confirmations of tells and the ends of streams, then give up all others."""
+        requests, replies = self.pending.requests, self.hosted.open
+        waits = [each.reply for each in requests.values() if each.is_tell]
+        waits += [each.task for each in replies.values() if each.task is not None]
+        if waits:
+            await asyncio.wait(waits, timeout=CONNECTING)
+        for request in list(requests.values()):
+            self.pending.lose(request)
+        for reply in list(replies.values()):
+            reply.cancel()
+        for way in self._ways.values():
+            if way.pause is not None:
+                way.pause.cancel()
+        self._ways.clear()
+
     # ------------------------------------------------------------ sending
 
-    def check(self, message: Any) -> None:
-        """Make sure that a message can travel.
+    def send(self, envelope: MessageEnvelope) -> None:
+        """Send a message to another process.
 
         Raises:
-            Unencodable: If it cannot.
+            Unencodable: If a told message cannot travel. An ask fails with this error.
+            MailboxFull: Likewise, if too many messages wait for the connection.
         """
-        write(message, self._codec)
-
-    async def taken(self) -> None:
-        """Wait until the server has what was sent last."""
-        if self._last is not None:
-            await asyncio.wait([self._last])
-
-    def send(self, envelope: MessageEnvelope) -> None:
-        """Send a message to another process."""
         message, reply, path = envelope.message, envelope.reply, envelope.cell.full_path
-        options, stream = envelope.options, envelope.stream
-        about: dict[str, Any] = {"what": "tell" if reply is None else "ask"}
-        if stream is not None:
-            about |= {"what": "ask_stream", "ahead": stream.credits}
-        if envelope.limit is not None:
-            about["seconds"] = max(0.0, envelope.limit - envelope.cell.system.time())
-        if options is not None:
-            names = "id", "correlation_id", "priority", "time_to_live"
-            about["options"] = {name: getattr(options, name) for name in names}
-            about["options"]["headers"] = dict(options.headers)
         try:
-            if self._session.unsent > _MOST_UNSENT:
-                raise MailboxFull(path, message, _MOST_UNSENT)
-            about["type"], data = write(message, self._codec)
-            self._send(envelope, path, reply, about, data)
+            if self._session.unsent > MOST_UNSENT:
+                raise MailboxFull(path, message, MOST_UNSENT)
+            name, data = write(message, self._codec)
+            options = write_options(envelope.options, self._codec)
         except Exception as error:
             if reply is None:
                 raise
@@ -174,6 +156,17 @@ class RemoteActors:
                 reply.set_exception(error)
             else:
                 handler_failed(reply, error)
+            return
+        about: dict[str, Any] = {"what": "ask", "type": name, "options": options}
+        if reply is None:
+            about["what"] = "tell" if envelope.may_wait else "tell_nowait"
+            reply = envelope.under_way = envelope.cell.system.loop.create_future()
+            reply.add_done_callback(partial(_told, envelope))
+        elif envelope.stream is not None:
+            about |= {"what": "ask_stream", "ahead": envelope.stream.credits}
+        if envelope.limit is not None:
+            about["seconds"] = max(0.0, envelope.limit - envelope.cell.system.time())
+        self._send(envelope, path, reply, about, data)
 
     def _send(
         self,
@@ -185,16 +178,13 @@ class RemoteActors:
     ) -> None:
         _, system, about["path"] = _parts(path)
         about["system"], _, process = system.partition("@")
-        self._count += 1
-        sending = _Sending(self._count, envelope, path, reply, about, data)
-        if reply is not None:
-            number = f"{self._session.process}/{self._count}"
-            self._asks[number] = sending
-            when_settled(reply, partial(self._settled, number))
+        request = Request(self.pending.number(), path, envelope, reply)
+        self.pending.requests[request.number] = request
+        when_settled(reply, partial(self.pending.withdraw, request))
         way = self._ways.get(system)
         if way is None:
             way = self._ways[system] = _Way(process)
-        way.waiting.append(sending)
+        way.waiting.append(_Sending(request, encode(about), data))
         self._go_on(system, way)
 
     def _go_on(self, name: str, way: _Way) -> None:
@@ -204,33 +194,42 @@ class RemoteActors:
                 way.since = asyncio.get_running_loop().time()
                 self._look(name, way)
             return
-        waiting, way.waiting = sorted(way.waiting, key=lambda each: each.number), []
+        waiting, way.waiting = way.waiting, []
+        if len(waiting) > 1:
+            waiting.sort(key=lambda each: each.place)
         for sending in waiting:
-            if sending.reply is not None and sending.reply.done():
-                continue
-            sending.process = way.process
-            number = f"{self._session.process}/{sending.number}"
-            entry = "message", number, encode(sending.about), sending.data
-            sent = self._last = self._session.call(("send", way.process, *entry), once=True)
-            sent.add_done_callback(partial(self._sent, name, way, sending))
+            request, header, data = sending
+            if not request.reply.done():
+                request.process = way.process
+                entry = "message", request.number, header, data
+                sent = self._session.call(("send", way.process, *entry), once=True, volatile=True)
+                sent.add_done_callback(partial(self._sent, name, way, sending))
 
     def _look(self, name: str, way: _Way) -> None:
-        found = self._last = self._session.call(("processes_of", name))
+        found = self._session.call(("processes_of", name))
         found.add_done_callback(partial(self._found, name, way))
+
+    def _note_reconnection(self) -> None:
+        self._reconnected = asyncio.get_running_loop().time()
 
     def _found(self, name: str, way: _Way, result: Future[Any]) -> None:
         """Learn which processes have the system of this name."""
-        if result.cancelled() or result.exception() is not None:
-            self._give_up(name, way, str(result.exception() or "the system has ended"))
+        if result.exception() is not None:
+            self._give_up(name, way, f"is unreachable: {result.exception()}")
             return
         processes = [each.decode() for each in result.result()[0]]
         loop = asyncio.get_running_loop()
-        if len(processes) == 1:
+        if processes:  # one may have been killed, and another have taken its place
+            until = (way.since or 0) + self._session.patience
+        else:  # after an outage, others connect a little later
+            until = self._reconnected + CONNECTING
+        if all(each.request.reply.done() for each in way.waiting):
+            way.waiting, way.since = [], None
+        elif len(processes) == 1:
             way.process, way.since = processes[0], None
             self._go_on(name, way)
-        elif processes and loop.time() - (way.since or 0) < self._session.patience:
-            # One may have been killed, and another have taken its place.
-            loop.call_later(_PAUSE, self._look, name, way)
+        elif loop.time() < until:
+            way.pause = loop.call_later(_PAUSE, self._look, name, way)
         elif processes:
             count = len(processes)
             reason = (
@@ -241,123 +240,59 @@ class RemoteActors:
             self._give_up(name, way, f"is unreachable: no process has a system named {name!r}")
 
     def _sent(self, name: str, way: _Way, sending: _Sending, result: Future[Any]) -> None:
-        """Learn whether the process was still there. Without a result, it was: see `once`."""
-        if result.cancelled() or result.exception() is not None:
+        """Learn whether the process was still there. Without a result, it is not known."""
+        request = sending.request
+        if result.exception() is not None:
+            request.process = ""
             way.waiting.append(sending)
-            self._give_up(name, way, str(result.exception() or "the system has ended"))
+            self._give_up(name, way, f"is unreachable: {result.exception()}")
         elif result.result() == [None]:
-            sending.process = ""
+            request.process = ""
+            if request.reply.done():
+                return
             if "@" in name:
-                self._come_back(sending)
+                self._come_back(request)
                 return
             way.waiting.append(sending)
             way.process = ""
             self._go_on(name, way)
 
-    def _come_back(self, sending: _Sending) -> None:
+    def _come_back(self, request: Request) -> None:
         """Let a virtual actor start here, whose process is gone."""
-        envelope = sending.envelope
+        envelope = request.envelope
         assert envelope is not None
+        if self.pending.requests.pop(request.number, None) is None:
+            return
         registry: Any = envelope.cell.system.virtual_actors
-        cell = registry._activations.at(sending.about["path"])  # noqa: SLF001
-        forward(cell, envelope)
+        try:
+            forward(registry._activations.at(_parts(request.path).path), envelope)  # noqa: SLF001
+        except Exception as error:  # of its constructor, or of a system that has ended
+            handler_failed(request.reply, error)
+        else:
+            if request.is_tell:
+                request.reply.set_result(None)
 
     def _give_up(self, name: str, way: _Way, reason: str) -> None:
         """Let all that waits fail."""
         self._ways.pop(name, None)
         waiting, way.waiting = way.waiting, []
-        for sending in waiting:
-            path, message = sending.path, sending.message
-            if sending.reply is None:
-                assert sending.envelope is not None
-                sending.envelope.cell.system.dead_letter(message, path, reason, NOBODY)
-            elif not sending.reply.done():
-                sending.reply.set_exception(ActorStopped(path, message, reason))
+        for request, _, _ in waiting:
+            if not request.reply.done():
+                request.reply.set_exception(ActorStopped(request.path, request.message, reason))
 
-    # ------------------------------------------------------------ replies
 
-    def _settled(self, number: str) -> None:
-        """Note that the sender has stopped waiting, so the other process can cancel the ask."""
-        ask = self._asks.pop(number, None)
-        if ask is not None and ask.process:
-            envelope = ask.envelope
-            token = None if envelope is None else envelope.cancellation
-            is_cancelled = token is not None and token.cancelled
-            if envelope is not None and envelope.stream is not None:
-                is_cancelled = True
-            kind = "cancel" if is_cancelled else "leave"
-            self._session.send(("send", ask.process, kind, number))
-
-    def _replied(self, number: bytes, kind: bytes, data: bytes) -> None:
-        """Take a reply, or one of many."""
-        name = number.decode()
-        ask = self._asks.get(name)
-        if ask is None or ask.reply.done():
-            return
-        reply = ask.reply
-        if kind in {b"failed", b"raised"}:
-            del self._asks[name]
-            error = read_error(ask.message, decode(data), ask.path)
-            if kind == b"failed":
-                reply.set_exception(error)
-            else:
-                handler_failed(reply, error)
-            return
-        if kind == b"end":
-            del self._asks[name]
-            reply.set_result(END)
-            return
-        type_name, _, encoded = data.partition(b"\n")
-        try:
-            value = read_reply(ask.message, type_name.decode(), encoded, self._codec)
-        except Undecodable as error:
-            self._settled(name)
-            handler_failed(reply, error)
-            return
-        if kind == b"item":
-            self._item(name, ask, value)
-        elif kind == b"failure":
-            del self._asks[name]
-            handler_failed(reply, Failed(value))
-        else:
-            del self._asks[name]
-            reply.set_result(value)
-
-    def _item(self, number: str, ask: _Sending, item: Any) -> None:
-        """Take an item of a stream, and let the other process know when it is taken."""
-        assert ask.envelope is not None
-        stream = ask.envelope.stream
-
-        def taken(_: object) -> None:
-            if not stream.done():
-                count = stream.produced - len(stream.items)
-                self._session.send(("send", ask.process, "taken", number, count, ""))
-
-        stream.generates = True
-        stream.push(item)
-        stream.producers.append(Callback(taken))
-        if stream.credits > 0:
-            stream.offer_room()
-
-    # ------------------------------------------------------------ processes that are gone
-
-    def _look_after_asks(self) -> None:
-        """Let the asks fail whose receivers' processes are gone."""
-        for process in dict.fromkeys(ask.process for ask in self._asks.values() if ask.process):
-            exists = self._session.call(("EXISTS", f"{self._session.prefix}inbox:{process}"))
-            exists.add_done_callback(partial(self._looked, process))
-
-    def _looked(self, process: str, result: Future[Any]) -> None:
-        if not result.cancelled() and result.exception() is None and result.result() == [0]:
-            self._lose_asks(process)
-
-    def _lose_asks(self, process: str = "") -> None:
-        """Let asks fail whose replies cannot come: of one process, or all."""
-        for number, ask in list(self._asks.items()):
-            if ask.process and process in {"", ask.process}:
-                del self._asks[number]
-                if not ask.reply.done():
-                    ask.reply.set_exception(AskLost(ask.path, ask.message))
+def _told(envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
+    """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process."""
+    error = None if confirmed.cancelled() else confirmed.exception()
+    if not isinstance(error, ActorStopped | AskLost):
+        arrived(envelope, confirmed)
+        return
+    reason, why = "its process did not confirm the message, which may be lost", UNDELIVERED
+    if isinstance(error, ActorStopped):
+        reason, why = error.reason, NOBODY
+    envelope.cell.system.dead_letter(envelope.message, error.target, reason, why)
+    if envelope.room is not None and not envelope.room.done():
+        envelope.room.set_result(None)
 
 
 @cache
@@ -365,12 +300,3 @@ def _parts(path: str) -> RemoteAddress:
     address = remote_address(path)
     assert address is not None
     return address
-
-
-def _full(server: str) -> str:
-    """Write a server's host and port in one way, without the number of a database."""
-    host, _, port = server.partition("/")[0].rpartition(":")
-    if not host or host.endswith(":"):  # there was no port
-        host, port = server.partition("/")[0], ""
-    host = host.strip("[]")
-    return f"{'localhost' if host in {'127.0.0.1', '::1'} else host}:{port or 6379}"

@@ -8,14 +8,18 @@ from typing_extensions import override
 
 from effactor.actors.actor import Actor
 from effactor.actors.ref import ActorRef
+from effactor.programs.operations.arguments import check_options
 from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.kernel.coroutines import known_as
 from effactor_interpreters.runtime.kernel.states import SUSPENDED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.messages.replies import ROOM_OF, RoomWait, new_reply, outcome
 
 if TYPE_CHECKING:
     from effactor.actors.messages.envelope import SendOptions
     from effactor_interpreters.remote.actors import RemoteActors
+    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
@@ -62,16 +66,26 @@ class RemoteCell(Cell):
 
     @override
     async def tell(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message, and wait until the server has it."""
-        self._actors.check(message)
-        await super().tell(message, options)
-        await self._actors.taken()
+        """Send a message, and wait until the mailbox has it."""
+        room = self.send(message, options, None)
+        if room is not None:
+            await outcome(room)
+
+    @override
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+        envelope = tell_in_envelope(self, message, options, "tell")
+        if envelope.under_way is not None:
+            envelope.room = new_reply(self, ROOM_OF, fiber, RoomWait)
+        return envelope.room
 
     @override
     def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message."""
-        self._actors.check(message)
-        super().tell_nowait(message, options)
+        """Send a message. If the mailbox has no room for it, it is a dead letter."""
+        if options is not None:
+            check_options("tell_nowait", options)
+        envelope = MessageEnvelope(self, message, "tell", self.system.actor_or_run(), options, None)
+        envelope.may_wait = False
+        self.system.world.deliver(self, envelope)
 
     # What needs more than messages comes here.
 

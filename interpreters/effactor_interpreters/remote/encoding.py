@@ -4,16 +4,24 @@ from __future__ import annotations
 
 import builtins
 import traceback
+from contextlib import suppress
 from functools import cache
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor import errors
 from effactor.actors.messages.message import declared
-from effactor.errors import AskFailed, Undecodable
+from effactor.errors import AskFailed, Undecodable, Unencodable
 from effactor.topics.codecs import Codec, Encoded
-from effactor.traces.quoting import error_text, quoted
+from effactor.traces.quoting import class_of, error_text, quoted, text_of
 from effactor.type_hints import module_of
-from effactor_interpreters.brokers.redis.json import encode
+from effactor_interpreters.brokers.redis.json import decode, encode
+from effactor_interpreters.brokers.redis.packing import pack, unpack
+
+if TYPE_CHECKING:
+    from effactor.actors.messages.envelope import SendOptions
+
+_DEEPEST: Final = 3
+"""Levels of errors within the arguments of errors that travel as errors. They may form a cycle."""
 
 
 @cache
@@ -35,8 +43,8 @@ def reply_codec(kind: Any, others: Codec) -> Codec:
     return codec_of((declaration.reply, *declaration.failures), others)
 
 
-def write(value: Any, codec: Codec) -> tuple[str, bytes]:
-    """Encode a message or a reply; return the name of its type, and its JSON.
+def write(value: Any, codec: Codec) -> Encoded:
+    """Encode a message or a reply.
 
     Args:
         value: The message or reply.
@@ -45,67 +53,121 @@ def write(value: Any, codec: Codec) -> tuple[str, bytes]:
     Raises:
         Unencodable: If it would not arrive as an equal one.
     """
-    kind: type[Any] = type(value)  # pyright: ignore[reportUnknownVariableType]
-    return codec_of((kind,), codec).encode(value)
+    return codec_of((class_of(value),), codec).encode(value)
 
 
-def read_reply(message: Any, name: str, data: bytes, others: Codec) -> Any:
-    """Decode the reply to a message, or the value with which it fails.
+def write_options(options: SendOptions | None, codec: Codec) -> dict[str, Any]:
+    """Return the options that are set, without the token, as keywords of `SendOptions`.
+
+    Raises:
+        Unencodable: If the headers would not arrive as equal ones.
+    """
+    if options is None:
+        return {}
+    names = "id", "correlation_id", "priority", "time_to_live"
+    chosen = {name: value for name in names if (value := getattr(options, name)) is not None}
+    if options.headers:
+        chosen["headers"] = decode(write(dict(options.headers), codec).data)
+    return chosen
+
+
+def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
+    """Encode the reply to a message, or the value with which it fails.
+
+    Raises:
+        Unencodable: If it would not arrive as an equal one.
+    """
+    return pack(write(reply, reply_codec(class_of(message), others)))
+
+
+def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
+    """Decode what `write_reply` has returned.
 
     Raises:
         Undecodable: If the message declares no such reply.
     """
-    kind: Any = type(message)  # pyright: ignore[reportUnknownVariableType]
+    encoded = unpack(packed)
     try:
-        return reply_codec(kind, others).decode(Encoded(name, data))
+        return reply_codec(class_of(message), others).decode(encoded)
     except Undecodable as error:
-        hint = f"declare it, as in class {kind.__name__}(Message[...]), or RedisBroker(codec=...)"
-        raise Undecodable(name, data, f"{error.reason}; {hint}") from None
+        hint = "declare it in the message, as in Message[Reply], or in RedisBroker(codec=...)"
+        raise Undecodable(*encoded, f"{error.reason}; {hint}") from None
 
 
-def write_error(error: BaseException) -> dict[str, Any]:
-    """Describe an error: its type, its arguments if JSON has them, and its traceback."""
-    kinds = [each for each in type(error).__mro__ if issubclass(each, Exception)]
-    # Without the message, because the sender of the ask has it.
-    args = (error.args[0], *error.args[2:]) if isinstance(error, AskFailed) else error.args
-    return {
-        "types": [_name(kind) for kind in kinds],
-        "args": [_plain(each) for each in args],
-        "attributes": {
-            name: _plain(each) for name, each in vars(error).items() if not name.startswith("__")
-        },
-        "text": error_text(error),
-        "traceback": "".join(traceback.format_exception(error)),
-    }
+def write_error(error: BaseException, codec: Codec) -> bytes:
+    """Encode an error: its types, its arguments and attributes, and its traceback."""
+    text = _valid("".join(traceback.format_exception(error)))
+    return encode([_described(error, codec), text])
 
 
-def read_error(message: Any, plain: dict[str, Any], where: str) -> BaseException:
+def read_error(message: Any, data: bytes, where: str, codec: Codec) -> BaseException:
     """Make an error again, with the remote traceback as a note.
 
     It is of its own class, or the nearest base class, that is one of Python's or effactor's own, or
-    that the message declares; without one, a `RuntimeError` with the text. What JSON has not is a
-    text in its arguments and attributes.
+    that the message declares; without one, a `RuntimeError` with the text. Arguments and attributes
+    that the codec does not know are replaced by their text.
     """
-    declares: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-    known = {_name(kind): kind for kind in declared(declares).failures}
-    error: BaseException = RuntimeError(plain["text"])
-    for name in plain["types"]:
+    described, text = decode(data)
+    error = _rebuilt(message, described, codec)
+    error.add_note(f"in {where}, another process:\n{text}".rstrip())
+    return error
+
+
+def _described(error: BaseException, codec: Codec, depth: int = 0) -> dict[str, Any]:
+    def part(value: Any) -> Any:
+        if isinstance(value, BaseException) and depth < _DEEPEST:
+            return _described(value, codec, depth + 1)
+        return _write_part(value, codec)
+
+    args, members = error.args, list[Any]()
+    if isinstance(error, AskFailed):
+        args = args[0], *args[2:]  # without the message, because the sender of the ask has it
+    elif isinstance(error, OSError):
+        args = tuple(OSError.__reduce__(error)[1])  # with the names of the files
+    elif isinstance(error, BaseExceptionGroup):
+        group: Any = error  # pyright: ignore[reportUnknownVariableType]
+        args, members = args[:1], [_described(each, codec, depth) for each in group.exceptions]
+    return {
+        "types": [_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)],
+        "args": [part(each) for each in args],
+        "attributes": {name: part(each) for name, each in vars(error).items() if name[:2] != "__"},
+        "members": members,
+        "text": _valid(text_of(error)),
+        "line": error_text(error),
+    }
+
+
+def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception:
+    def part(written: Any) -> Any:
+        if type(written) is list:
+            return _read_part(written, codec)  # pyright: ignore[reportUnknownArgumentType]
+        return _rebuilt(message, written, codec)
+
+    known = {_name(kind): kind for kind in declared(class_of(message)).failures}
+    args = [part(each) for each in described["args"]]
+    attributes = {name: part(each) for name, each in described["attributes"].items()}
+    if described["members"]:
+        args.append([part(each) for each in described["members"]])
+    for name in described["types"][:-1]:  # `Exception` says less than the text
         module, _, short = name.partition(":")
         home: Any = {"builtins": builtins, "effactor": errors}.get(module)
         kind: Any = known.get(name) or getattr(home, short, None)
-        if kind is Exception:
-            break  # which says less than the text
         if not isinstance(kind, type) or not issubclass(kind, Exception):
             continue
-        args, attributes = plain["args"], plain["attributes"]
         if issubclass(kind, AskFailed):
             args, attributes = [args[0], message, *args[1:]], attributes | {"message": message}
-        # Not by its constructor, whose parameters may be others than its arguments.
-        error = kind.__new__(kind, *args)
-        error.args = tuple(args)
-        vars(error).update(attributes)
-        break
-    error.add_note(f"in {where}, another process:\n{plain['traceback']}".rstrip())
+        for each in (args, [described["text"]]):
+            with suppress(TypeError, ValueError):  # some built-in errors check their arguments
+                return _made(kind, each, attributes)
+    return RuntimeError(described["line"])
+
+
+def _made(kind: type[Exception], args: list[Any], attributes: dict[str, Any]) -> Exception:
+    """Make an error without a constructor of the user's, whose parameters may be others."""
+    error = kind.__new__(kind, *args)
+    built_in = next(base for base in kind.__mro__ if base.__module__ == "builtins")
+    built_in.__init__(error, *args)  # type: ignore[misc] # of a class, not an instance
+    vars(error).update(attributes)
     return error
 
 
@@ -113,10 +175,24 @@ def _name(kind: type[Any]) -> str:
     return f"{module_of(kind)}:{kind.__qualname__}"
 
 
-def _plain(value: Any) -> Any:
-    """Return a value if JSON has it; else its text."""
+def _write_part(value: Any, codec: Codec) -> list[str]:
+    """Return the type and the JSON of a value, if it can be encoded, and its text."""
+    text = _valid(value) if isinstance(value, str) else quoted(value)
     try:
-        encode(value)
-    except (TypeError, ValueError, RecursionError):
-        return quoted(value)
-    return value
+        name, data = codec.encode(value)
+    except Unencodable:
+        return ["", "", text]
+    return [name, data.decode(), text]
+
+
+def _read_part(part: list[str], codec: Codec) -> Any:
+    name, data, text = part
+    try:
+        return codec.decode(Encoded(name, data.encode()))
+    except Undecodable:
+        return text
+
+
+def _valid(text: str) -> str:
+    """Escape what UTF-8 does not have, such as the surrogates in some file names."""
+    return text.encode(errors="backslashreplace").decode()

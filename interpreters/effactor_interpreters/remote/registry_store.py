@@ -26,9 +26,11 @@ class RedisRegistryStore(RegistryStore):
     `VirtualActorRegistry(system, store=RedisRegistryStore())`. An actor starts in the process that
     needs it first, and the other processes send its messages there. If this process is dead, the
     next message starts the actor in another process. A process counts as dead if it had no contact
-    with the server for the broker's `patience`. If it is still running, it stops the actors that
-    other processes have taken over.
+    with the server for the broker's `patience`. If it is still running, it stops its virtual
+    actors at that time.
     """
+
+    is_exclusive = True
 
     _system: ActorSystem
     _broker: RedisBroker
@@ -36,7 +38,6 @@ class RedisRegistryStore(RegistryStore):
     def __init__(self) -> None:
         """Begin without actors."""
         self._held: dict[str, None] = {}  # the keys of the actors that are active here
-        self._tasks: set[asyncio.Task[None]] = set()
 
     @override
     def serve(self, system: ActorSystem) -> None:
@@ -48,7 +49,8 @@ class RedisRegistryStore(RegistryStore):
             )
             raise TypeError(msg)
         self._system, self._broker = system, broker
-        broker.session.renewals.append(self._renew)
+        broker.session.presence.expirations.append(self._stop_all)
+        broker.session.renewals.append(self._stop_all)
 
     @property
     def _name(self) -> str:
@@ -64,26 +66,40 @@ class RedisRegistryStore(RegistryStore):
 
     @override
     async def put(self, key: str) -> None:
-        """Keep a key for this process."""
-        session, name = self._broker.session, self._name
-        while True:
-            (found,) = await session.call(("HGET", name, key))
-            place = (found or b"").decode()
-            if place not in {"", self._here}:
-                process = place.rpartition("@")[2]
-                if await session.call(("EXISTS", f"{session.prefix}inbox:{process}")) == [1]:
-                    path = VirtualId(*key.split("/", 1)).path
-                    raise ActiveElsewhere(f"redis://{self._server}/{place}{path}")
-            if await session.call(("when", name, key, place), ("HSET", name, key, self._here)):
-                self._held[key] = None
-                return
+        """Keep a key for this process.
+
+        Raises:
+            ActiveElsewhere: If another process has the actor.
+            ConnectionError: If the server cannot be reached for the broker's `patience`.
+        """
+        session = self._broker.session
+
+        def read(results: list[bytes]) -> str:
+            place = results[0].decode()
+            if place == self._here and session.presence.is_valid:
+                self._held[key] = None  # at once, so that `_stop_all` cannot miss it
+            return place
+
+        try:
+            async with asyncio.timeout(session.patience):
+                while key not in self._held:
+                    place = await session.call(("claim", self._name, key, self._here), read=read)
+                    if place != self._here:
+                        raise ActiveElsewhere(f"redis://{self._server}/{place}{_path(key)}")
+                    if key not in self._held:  # until the server has heard of this process again
+                        await asyncio.sleep(session.patience / 10)
+        except TimeoutError:
+            msg = f"cannot reach Redis at {session.address}, so {_path(key)} cannot start"
+            raise ConnectionError(msg) from None
 
     @override
     async def delete(self, key: str) -> None:
         """Forget a key, unless another process has the actor by now."""
         self._held.pop(key, None)
-        name = self._name
-        await self._broker.session.call(("when", name, key, self._here), ("HDEL", name, key))
+        session, name = self._broker.session, self._name
+        deleted = session.send(("when", name, key, self._here), ("HDEL", name, key))
+        if session.presence.is_valid:
+            await asyncio.wait([deleted], timeout=session.patience)
 
     @override
     async def list_all(self) -> list[str]:
@@ -91,27 +107,19 @@ class RedisRegistryStore(RegistryStore):
         (found,) = await self._broker.session.call(("HGETALL", self._name))
         return [key.decode() for key, _ in pairs(found)]
 
-    def _renew(self) -> None:
-        """Look again who has which actors: this process was thought to be gone."""
-        if self._held:
-            task = asyncio.create_task(self._take_back(), name="virtual actors after a pause")
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
-
-    async def _take_back(self) -> None:
-        """Stop the actors that others have now, and take the others again."""
-        (found,) = await self._broker.session.call(("HGETALL", self._name))
-        places = {key.decode(): place.decode() for key, place in pairs(found)}
-        for key in list(self._held):
-            place = places.get(key, self._here)
-            cell = self._system.cells.get(VirtualId(*key.split("/", 1)).path)
-            if place != self._here and cell is not None:
-                self._held.pop(key)
-                text = (
-                    "%s stops, because another process has taken over the actor while this "
-                    "process was not responding"
-                )
-                self._system.log.warning(text, cell.full_path)
+    def _stop_all(self) -> None:
+        """Stop the actors of this process, which others may take for dead."""
+        held, self._held = self._held, {}
+        if held:
+            text = (
+                "this process has lost contact with Redis at %s, so other processes may start its "
+                "virtual actors; they stop here (%d)"
+            )
+            self._system.log.warning(text, self._broker.session.address, len(held))
+        for key in held:
+            if (cell := self._system.cells.get(_path(key))) is not None:
                 self._system.stop_cell(cell, "now")
-            elif key not in places:
-                await self.put(key)
+
+
+def _path(key: str) -> str:
+    return VirtualId(*key.split("/", 1)).path

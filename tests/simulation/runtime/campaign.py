@@ -2,16 +2,19 @@
 
     python tests/simulation/runtime/campaign.py 10000 pools timers
 
-explores each of the scenarios named (all, if none is) under that many schedules.
+explores each of the scenarios named (all, if none is) under that many schedules, on all cores.
 """
 
 from __future__ import annotations
 
+import logging
 import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Coroutine
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from simulation.runtime import (
@@ -20,6 +23,7 @@ from simulation.runtime import (
     mail,
     overlap,
     redis,
+    remote,
     stream_agents,
     taking,
     together,
@@ -43,9 +47,15 @@ SCENARIOS: tuple[Scenario, ...] = (
     *topics.SCENARIOS,
     *stream_agents.SCENARIOS,
     *redis.SCENARIOS,
+    *remote.SCENARIOS,
 )
 
+CONDITIONS = topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
+
 SCHEDULES_A_WORKLOAD = 10
+
+PART = 100
+"""How many schedules a worker explores at a time."""
 
 
 @dataclass(slots=True)
@@ -101,7 +111,7 @@ def campaign(scenario: Scenario, schedules: int, first: int = 0) -> Report:
     workload = first
     while report.schedules < schedules and report.failure is None:
         left = min(SCHEDULES_A_WORKLOAD, schedules - report.schedules)
-        conditions = (topics.CONDITIONS | redis.CONDITIONS).get(scenario.__name__, {})
+        conditions = CONDITIONS.get(scenario.__name__, {})
         run = with_workload(scenario, workload, report.seen)
         verdict = explore(run, left, seed=workload, **conditions)
         report.schedules += verdict.runs
@@ -113,20 +123,37 @@ def campaign(scenario: Scenario, schedules: int, first: int = 0) -> Report:
     return report
 
 
-def main(schedules: int, names: list[str]) -> None:
-    """Explore by hand, and print a line for each scenario."""
-    for scenario in SCENARIOS:
-        if not names or scenario.__name__ in names:
-            began = time.perf_counter()
-            report = campaign(scenario, schedules)
-            took = time.perf_counter() - began
-            how = "no failure" if report.failure is None else report.explain()
+def explore_part(name: str, schedules: int, first: int) -> tuple[int, int, str]:
+    """Explore in a worker; return the numbers of schedules and distinct ones, and a failure."""
+    logging.disable()  # the faults are meant
+    scenario = next(each for each in SCENARIOS if each.__name__ == name)
+    report = campaign(scenario, schedules, first)
+    return report.schedules, report.distinct, "" if report.failure is None else report.explain()
+
+
+def main(schedules: int, names: list[str]) -> int:
+    """Explore by hand, print a line for each scenario, and return 1 after a failure."""
+    known = [scenario.__name__ for scenario in SCENARIOS]
+    if unknown := [name for name in names if name not in known]:
+        sys.exit(f"unknown scenarios: {', '.join(unknown)}; there are {', '.join(known)}")
+    firsts = range(0, schedules, PART)  # of the workloads: a part needs fewer than it has schedules
+    sizes = [min(PART, schedules - first) for first in firsts]
+    status = 0
+    with ProcessPoolExecutor() as workers:
+        for name in names or known:
+            began, ran, distinct, failure = time.perf_counter(), 0, 0, ""
+            for runs, different, failure in workers.map(partial(explore_part, name), sizes, firsts):
+                ran, distinct = ran + runs, distinct + different
+                if failure:
+                    status = 1
+                    break
             sys.stdout.write(
-                f"{report.scenario:24} {report.schedules:9,} schedules {report.distinct:9,} "
-                f"distinct {took:7.1f} s  {how}\n"
+                f"{name:28} {ran:9,} schedules {distinct:9,} distinct "
+                f"{time.perf_counter() - began:7.1f} s  {failure or 'no failure'}\n"
             )
             sys.stdout.flush()
+    return status
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), sys.argv[2:])
+    sys.exit(main(int(sys.argv[1]), sys.argv[2:]))

@@ -12,7 +12,6 @@ from effactor import (
     ActorStopped,
     AskCancelled,
     AskTimeout,
-    EffactorError,
     MailboxFull,
     MessageDropped,
     Unhandled,
@@ -43,7 +42,7 @@ def check_all(play: Play) -> None:
             asked(ledger, entry, dead[entry.job.number])
     for kind, source, _, error, _ in play.world.records:
         if kind == "failure":
-            known = isinstance(error, EffactorError) or type(error).__module__ == Job.__module__
+            known = isinstance(error, play.expected) or type(error).__module__ == Job.__module__
             # Of middleware that waits in its `finally` although its time is over.
             known = known or str(error) == "coroutine ignored GeneratorExit"
             ledger.demand(known, "no strange error", source, repr(error))

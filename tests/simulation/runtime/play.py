@@ -18,6 +18,7 @@ from effactor import (
     ActorRef,
     ActorStopped,
     Do,
+    EffactorError,
     NameTaken,
     SendOptions,
     free_sleep,
@@ -51,6 +52,7 @@ class Play:
         heard: The events, in a run that listens to them.
         notes: What scenarios and their actors keep beside.
         seen: What has happened, by name: so that a campaign can tell what it never met.
+        expected: The errors of actors that are no surprise, beside those of the messages.
         depth: How many drivers the system has.
     """
 
@@ -68,6 +70,7 @@ class Play:
         self.heard: list[Any] = []
         self.notes: dict[Any, Any] = {}
         self.seen: Counter[str] = Counter()
+        self.expected: tuple[type[Exception], ...] = (EffactorError,)
         self.depth: int = len(self.system.pool)
         self._number = 0
         self._tasks: list[asyncio.Task[Any]] = []

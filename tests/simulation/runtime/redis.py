@@ -1,4 +1,4 @@
-"""Scenarios about processes over a Redis server: both fail, and so does what connects them."""
+"""Scenarios about topics over a Redis server. `cluster` has the processes and their faults."""
 
 from __future__ import annotations
 
@@ -7,45 +7,21 @@ from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from simulation.runtime.cluster import LOSSES, PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE, TRIES, Clerk, Hearer, Note, Record
 from typing_extensions import override
 
-from effactor.interpreters import ActorSystem, RedisBroker, RedisModel
 from effactor.topics import Subscription, free_subscribe, topic
 
 if TYPE_CHECKING:
+    from simulation.runtime.cluster import Process
     from simulation.runtime.play import Play
 
+    from effactor import ActorSystem
     from effactor.topics import Topic
 
 GROUPS: Final = ("billing", "audit")
-PATIENCE: Final = 20 * LEASE
 MESSAGES: Final = 3
-DELAYS: Final = 30 * (0.0,) + 3 * (0.4,) + (2 * LEASE,)
-
-
-class Process:
-    """A system, and its way to the server, which ends if the process is killed."""
-
-    def __init__(self, shop: Shop, number: int) -> None:
-        self.shop = shop
-        self.is_killed = False
-        broker = RedisBroker(self, patience=PATIENCE)
-        self.system = ActorSystem(f"process-{number}", broker=broker)
-        self.clients: list[Any] = []
-
-    def new_client(self) -> Any:
-        """Connect its broker, as `RedisModel` does."""
-        server = self.shop.nowhere if self.is_killed else self.shop.server
-        self.clients.append(server.new_client())
-        return self.clients[-1]
-
-    async def kill(self) -> None:
-        """End it without a word to the server."""
-        self.is_killed = True
-        for client in self.clients:
-            client.lose()
-        await self.system.shutdown("now")
 
 
 class Handling(Record):
@@ -85,36 +61,21 @@ class Worker(Clerk):
             busy.pop(self)
 
 
-class Shop:
-    """Processes over one server."""
+class Shop(Cluster):
+    """Processes with members of consumer groups."""
 
     def __init__(self, play: Play) -> None:
-        self.play = play
-        self.is_calm = True
-        self.server = RedisModel(delay=self._delay)
-        self.server.ahead = play.random.choice([0, 1000])
-        self.nowhere = RedisModel()
-        self.nowhere.stop()
+        super().__init__(play)
         self.notes = topic(
             "notes", Note, key=lambda note: note.key, partitions=play.random.randint(1, 3)
         )
         self.record = Handling(play, self.notes)
         self.groups = GROUPS[: play.random.randint(1, 2)]
-        self.processes: list[Process] = []
 
-    def _delay(self) -> float:
-        return 0 if self.is_calm else self.play.random.choice(DELAYS)
-
+    @override
     async def start(self) -> Process:
         """Start a process with a member of each group."""
-        while True:
-            process = Process(self, len(self.processes))
-            self.processes.append(process)
-            try:
-                await process.system.__aenter__()
-                break
-            except ConnectionError:
-                self.play.seen["a start without an answer"] += 1
+        process = await self.connect(f"process-{len(self.processes)}")
         for group in self.groups:
             subscription = Subscription(self.notes, group, tries=TRIES, lease=LEASE)
             worker = partial(Worker, self.record, subscription, declares=True)
@@ -133,23 +94,6 @@ class Shop:
             if play.chance(0.3):
                 await asyncio.sleep(play.pause())
 
-    async def strike(self, what: str) -> None:
-        """Let something go wrong."""
-        play, server = self.play, self.server
-        play.seen[what] += 1
-        if what == "server":
-            server.stop()
-            await asyncio.sleep(play.random.choice([0.1, 3, 2 * PATIENCE]))
-            server.start()
-        elif what == "kill":
-            await play.random.choice(self.processes[1:]).kill()
-        elif what == "stop":
-            await play.random.choice(self.processes[1:]).system.shutdown()
-        elif what == "start":
-            await self.start()
-        else:
-            server.lose_next(done=what == "lost reply")
-
     def demand_all_handled(self, why: str) -> None:
         """Check that no message is left."""
         left = [self.record.left(group) for group in self.groups]
@@ -163,12 +107,7 @@ class Shop:
             if any(map(self.record.left, self.groups)):
                 await asyncio.sleep(PATIENCE)
         self.demand_all_handled("no message of a group is lost")
-        for process in self.processes:
-            await process.system.shutdown()
-        await self.play.finish()
-
-
-STRIKES: Final = ("server", "kill", "stop", "start", "lost command", "lost reply")
+        await self.finish()
 
 
 async def processes_in_trouble(play: Play) -> None:
@@ -179,9 +118,7 @@ async def processes_in_trouble(play: Play) -> None:
         await shop.start()
     shop.is_calm = False
     tasks = [asyncio.create_task(shop.publish(publisher.system, key)) for key in "ab"]
-    for _ in range(play.random.randint(0, 4)):
-        await asyncio.sleep(play.random.choice([0, 0.01, 0.5, 2]))
-        await shop.strike(play.random.choice(STRIKES))
+    await shop.trouble(STRIKES)
     await asyncio.gather(*tasks)  # every publish ends
     await shop.ends()
 
@@ -196,9 +133,7 @@ async def processes_in_calm(play: Play) -> None:
     await asyncio.sleep(1)  # until the server knows
     shop.is_calm = False
     tasks = [asyncio.create_task(shop.publish(publisher.system, key)) for key in "ab"]
-    for _ in range(play.random.randint(0, 4)):
-        await asyncio.sleep(play.random.choice([0, 0.01, 0.5]))
-        await shop.strike(play.random.choice(["lost command", "lost reply"]))
+    await shop.trouble(LOSSES)
     await asyncio.gather(*tasks)
     await asyncio.sleep(PATIENCE)
     play.ledger.demand(sorted(heard) == sorted(shop.record.places), "all hear all, once", heard)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Final, Literal, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
@@ -12,7 +12,7 @@ from effactor.arguments import count, number
 from effactor.topics.broker import Broker
 from effactor.topics.codecs import Codec
 from effactor.traces.quoting import quoted
-from effactor_interpreters.brokers.redis.client import redis_clients
+from effactor_interpreters.brokers.redis.client import MODEL, redis_clients
 from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
 from effactor_interpreters.brokers.redis.json import decode, encode
 from effactor_interpreters.brokers.redis.packing import pack, pairs, unpack, wrong_partitions
@@ -25,10 +25,6 @@ if TYPE_CHECKING:
     from effactor.topics.subscription import Subscription
     from effactor.topics.topic import Key, Topic
     from effactor_interpreters.remote.actors import RemoteActors
-
-
-class PartitionFull(Exception):
-    """A partition has no room for a message."""
 
 
 @final
@@ -74,8 +70,8 @@ class RedisBroker(Broker):
         connect, address = redis_clients(where, server)
         self._listeners: tuple[Listener, ...] = ()
         self.session: Final = Session(connect, address, prefix, patience)
-        self.session.receivers["publish"] = self._published
-        self.session.receivers["wake"] = self._woken
+        self.session.inbox.receivers["publish"] = self._published
+        self.session.inbox.receivers["wake"] = self._woken
         self.session.renewals.append(self._renew)
         self.session.reconnections.append(self._look)
         self._wanted: Counter[str] = Counter()  # the topics of subscribers; "" stands for all
@@ -98,6 +94,7 @@ class RedisBroker(Broker):
         for group in self._all_groups():
             await group.idle()
         if not self._listeners:
+            await self.actors.finish()
             for group in self._all_groups():
                 group.end()
             self._groups.clear()
@@ -106,25 +103,32 @@ class RedisBroker(Broker):
     # ------------------------------------------------------------ actors of other processes
 
     @cached_property
-    def _actors(self) -> RemoteActors:
+    def actors(self) -> RemoteActors:
+        """What sends messages to actors of other processes, and receives theirs."""
         from effactor_interpreters.remote.actors import RemoteActors
 
-        return RemoteActors(self.session, self._codec)
+        return RemoteActors(self.session, self._codec, self.is_at)
 
     @override
     def host(self, system: Any) -> Callable[[], None]:
         """Let other processes reach the actors of a system, until the result is called."""
-        return self._actors.hosted.add(system)
+        return self.actors.hosted.add(system)
+
+    @override
+    def is_at(self, server: str) -> bool:
+        """Return whether an address with this server means the server of this broker."""
+        here = self.session.address
+        return here == MODEL or here.startswith("/") or _full(here) == _full(server)
 
     @override
     def remote(self, system: Any, path: str) -> Any:
         """Return what stands for an actor of another process."""
-        return self._actors.cell(system, path)
+        return self.actors.cell(system, path)
 
     @override
     async def lookup(self, system: Any, path: str) -> Any:
         """Return the ref of an actor of another process, if it is running."""
-        return await self._actors.lookup(system, path)
+        return await self.actors.lookup(system, path)
 
     # ------------------------------------------------------------ publishing
 
@@ -133,28 +137,16 @@ class RedisBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
     ) -> Awaitable[Any]:
         """Send a message to the server."""
-        outcome = self.put(topic, message, key, sender)
+        commands = self.publishing(topic, message, key, sender, self._capacity, "drop_oldest")
+        self.expect(topic)
+        read = partial(self.outcome, topic, self._capacity)
+        outcome = self.session.call(*commands, once=True, read=read)
         return self._heard(outcome) if topic.compact else outcome
 
-    def put(
-        self,
-        topic: Topic[Any],
-        message: Any,
-        key: Key | None,
-        sender: Any = None,
-        *,
-        capacity: int | None = None,
-        rule: Literal["drop_oldest", "reject"] = "drop_oldest",
-    ) -> Awaitable[bytes | None]:
-        """Do as `publish` does, with a *capacity* and a *rule* for a full partition.
-
-        The result raises `PartitionFull` if it is rejected.
-        """
-        most = capacity or self._capacity
-        commands = self.publishing(topic, message, key, sender, most, rule)
+    def expect(self, topic: Topic[Any]) -> None:
+        """Let the groups of this process look for a message, after the call that is made next."""
         for group in self._groups.get(topic.name, {}).values():
             group.expect()
-        return self.session.call(*commands, once=True, read=partial(self._outcome, topic, most))
 
     def publishing(
         self,
@@ -185,9 +177,9 @@ class RedisBroker(Broker):
     def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
         """Return a `Publication`."""
         commands = self.publishing(topic, message, key, None, self._capacity, "drop_oldest")
-        return Publication(topic, commands, partial(self._outcome, topic, self._capacity))
+        return Publication(topic, commands, partial(self.outcome, topic, self._capacity))
 
-    def _outcome(self, topic: Topic[Any], capacity: int, results: list[Any]) -> bytes | None:
+    def outcome(self, topic: Topic[Any], capacity: int, results: list[Any]) -> bytes | None:
         """Read what the server says of a message; return the number of our own entry, or b"".
 
         It is None if the connection was lost after the server had the message.
@@ -197,8 +189,6 @@ class RedisBroker(Broker):
         entry, lost = results[0]
         if entry == b"partitions":
             raise wrong_partitions(topic, int(lost))
-        if entry == b"full":
-            raise PartitionFull
         if lost:
             reason = (
                 f"the topic {topic.name} is full: its groups have not handled {capacity} messages"
@@ -213,7 +203,7 @@ class RedisBroker(Broker):
         if entry is None:
             (entry,) = await self.session.call(("last_entry",))
         if entry:
-            await self.session.heard(entry)
+            await self.session.inbox.heard(entry)
 
     # ------------------------------------------------------------ subscribers without a group
 
@@ -305,3 +295,12 @@ class RedisBroker(Broker):
         """Return the last message of each key of a compact topic."""
         found = await self.session.call(("HGETALL", f"{self.session.prefix}latest:{topic.name}"))
         return {decode(key): unpack(message) for key, message in pairs(found[0])}
+
+
+def _full(server: str) -> str:
+    """Write a server's host and port in one way, without the number of a database."""
+    host, _, port = server.partition("/")[0].rpartition(":")
+    if not host or host.endswith(":"):  # there was no port
+        host, port = server.partition("/")[0], ""
+    host = host.strip("[]")
+    return f"{'localhost' if host in {'127.0.0.1', '::1'} else host}:{port or 6379}"

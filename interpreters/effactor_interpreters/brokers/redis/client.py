@@ -140,13 +140,16 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
     pool: Any = server
     if isinstance(server, str):
         if not server.startswith(("redis://", "rediss://", "unix://")):
-            scheme = quoted(server.partition(":")[0])
-            msg = f"{where}: the URL must begin with redis://, rediss:// or unix://, not {scheme}"
+            scheme, has_scheme, _ = server.partition("://")  # the rest may be a password
+            other = f", not {quoted(scheme)}" if has_scheme else ""
+            msg = f"{where}: the URL must begin with redis://, rediss:// or unix://{other}"
             raise ValueError(msg)
         try:
             pool = ConnectionPool.from_url(server)  # pyright: ignore[reportUnknownMemberType]
             if not server.startswith("unix://"):
-                int(urlsplit(server).path.strip("/") or 0)  # redis-py takes 0 for what is no number
+                # redis-py ignores a fragment, and takes 0 for what is no number.
+                parts = urlsplit(server)
+                int(parts.path.strip("/") + parts.fragment or 0)
             pool.connection_class(**pool.connection_kwargs)
         except (TypeError, ValueError):  # which may show a part of the password
             msg = (
@@ -159,7 +162,7 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
     if not isinstance(pool, ConnectionPool):
         msg = (
             f"{where}: the server must be a URL or a redis.asyncio.ConnectionPool, got "
-            f"{quoted(server)}"
+            f"{type(server).__module__}.{type(server).__name__}"  # its repr may show a password
         )
         raise TypeError(msg)
     settings: dict[str, Any] = {

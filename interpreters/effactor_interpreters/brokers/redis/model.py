@@ -94,7 +94,8 @@ class RedisModel:
             if name == b"SCRIPT":
                 number = sha1(arguments[1], usedforsecurity=False).hexdigest().encode()
                 head = b"return function(redis, cjson, ARGV) "
-                self._scripts[number] = self._lua.execute(head + arguments[1] + b"\nend")
+                if number not in self._scripts:
+                    self._scripts[number] = self._lua.execute(head + arguments[1] + b"\nend")
                 return number
             if name == b"EVALSHA":
                 return self._run(*arguments)

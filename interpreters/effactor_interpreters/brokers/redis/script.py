@@ -10,7 +10,7 @@ from __future__ import annotations
 from hashlib import sha1
 from typing import Final
 
-FORMAT: Final = 2
+FORMAT: Final = 3
 """Number of the way in which the script and its callers write their data. Another one needs a new
 number: processes that use different ones must not share keys."""
 
@@ -90,6 +90,26 @@ function own.publish(topic, partitions, partition, key, message, sender, capacit
   local of_all = prefix .. 'subscribers:'
   local sets = {of_all, of_all .. topic}
   return {own.send_all(sets, 'publish', topic, sender, key, message, ''), lost}
+end
+
+-- Publish a message to a mailbox, unless the same call has done so before the connection was lost.
+-- A sender numbers its messages.
+function own.store(sender, count, ...)
+  local last = prefix .. 'stored:' .. sender
+  if tonumber(redis.call('GET', last) or 0) >= tonumber(count) then return {'', ''} end
+  local result = own.publish(...)
+  if result[1] ~= 'full' then redis.call('SET', last, count, 'EX', 3600) end
+  return result
+end
+
+-- Take a virtual actor for a place, unless a living process has it. Return the place that has it.
+function own.claim(actors, key, place)
+  local holder = redis.call('HGET', actors, key)
+  if holder and redis.call('EXISTS', prefix .. 'inbox:' .. string.match(holder, '[^@]*$')) == 1 then
+    return holder
+  end
+  redis.call('HSET', actors, key, place)
+  return place
 end
 
 -- Let a consumer group begin with the next message of each partition, unless it has begun.

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
 
 from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed
+from effactor_interpreters.brokers.redis.inbox import ProcessInbox
 from effactor_interpreters.brokers.redis.packing import to_bytes
+from effactor_interpreters.brokers.redis.presence import BEATS, Presence
 from effactor_interpreters.brokers.redis.script import FORMAT, SCRIPT, SHA
 
 if TYPE_CHECKING:
@@ -17,18 +19,25 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.brokers.redis.client import Client
 
-_Call: TypeAlias = "tuple[tuple[Any, ...], Callable[[Any], Any], asyncio.Future[Any]]"
-
 _log = logging.getLogger("effactor.redis")
 
 _AT_ONCE: Final = 500
-"""How many calls are sent together, and how many entries of the inbox are read together."""
+"""How many calls are sent together."""
 
 _AT_ONCE_BYTES: Final = 1_000_000
 """After how many bytes no more calls are sent with them: an urgent one waits for these alone."""
 
 _SHORTEST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 2.0
+
+
+class _Call(NamedTuple):
+    """A call of the script, and the arguments of `Session.call` that outlast its sending."""
+
+    command: tuple[Any, ...]
+    read: Callable[[Any], Any]
+    future: asyncio.Future[Any]
+    is_volatile: bool
 
 
 @final
@@ -53,18 +62,17 @@ class Session:
         self.prefix: Final = prefix
         self.place: Final = f"{address} {prefix}"  # the same for those who share keys
         self.patience: Final = patience
-        self.process: str = uuid4().hex  # the name of the inbox
-        self.receivers: Final[dict[str, Callable[..., None]]] = {}  # by the kinds of entries
+        self.process: Final = uuid4().hex  # the name of the inbox
+        self.inbox: Final = ProcessInbox(f"{prefix}inbox:{self.process}")
         self.renewals: Final[list[Callable[[], None]]] = []  # called when there is a new inbox
         self.reconnections: Final[list[Callable[[], None]]] = []  # called after each of them
         self.beats: Final[list[Callable[[], None]]] = []  # called a few times in this time
+        self.presence: Final = Presence(patience)
         self._connect = connect
         self._queued: deque[_Call] = deque()
         self._sent: deque[_Call] = deque()
         self._number = 0  # of the last call that must not take effect twice
         self._more: asyncio.Event  # of the event loop that it is used in
-        self._heard = "0-0"  # the last entry of the inbox that was received
-        self._waiting: deque[tuple[str, asyncio.Future[None]]] = deque()  # for entries
         self._tasks: list[asyncio.Task[None]] = []
         self._started: asyncio.Future[None] | None = None
         self._is_lost = False  # whether the log says so already
@@ -80,6 +88,7 @@ class Session:
         self,
         *commands: tuple[Any, ...],
         once: bool = False,
+        volatile: bool = False,
         urgent: bool = False,
         read: Callable[[Any], Any] = list,
     ) -> asyncio.Future[Any]:
@@ -89,6 +98,8 @@ class Session:
             commands: Redis's commands, and those of the script.
             once: Whether they must not take effect a second time if the connection is lost before
                 their results come. Then there may be none: the list is empty.
+            volatile: Whether they are not sent again if the server has forgotten this process, and
+                so perhaps that they took effect. Then the list is empty, too.
             urgent: Whether they go before all calls that are not sent yet.
             read: Returns what the future is to return, of the results.
 
@@ -105,13 +116,21 @@ class Session:
             parts += (b"%d" % len(command), *map(to_bytes, command))
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         add = self._queued.appendleft if urgent else self._queued.append
-        add((tuple(parts), read, future))
+        add(_Call(tuple(parts), read, future, volatile))
         self._more.set()
         return future
 
-    def send(self, *commands: tuple[Any, ...], once: bool = False) -> None:
-        """Do as `call` does, without waiting for the reply."""
-        self.call(*commands, once=once).add_done_callback(_retrieved)
+    def send(
+        self, *commands: tuple[Any, ...], once: bool = False, read: Callable[[Any], Any] = list
+    ) -> asyncio.Future[Any]:
+        """Do as `call` does, for a caller that needs no result. A refusal is logged."""
+        result = self.call(*commands, once=once, read=read)
+        result.add_done_callback(self._log_failure)
+        return result
+
+    def _log_failure(self, result: asyncio.Future[Any]) -> None:
+        if not result.cancelled() and isinstance(error := result.exception(), CommandFailed):
+            _log.error("Redis at %s returned an error: %s", self.address, error)
 
     async def start(self) -> None:
         """Connect, unless that is done.
@@ -133,11 +152,12 @@ class Session:
                 )
                 raise RuntimeError(msg)
             self._started = None  # with the loop, all tasks have ended
-            for left in (self._sent, self._queued, self._waiting):
-                left.clear()
+            self._sent.clear()
+            self._queued.clear()
         if self._started is None:
             self._started = loop.create_future()
             self._more = asyncio.Event()
+            self.presence.end()  # of an event loop that is closed
             self._started.add_done_callback(_retrieved)
             self._tasks = [asyncio.create_task(self._talk(), name=f"calls to {self.address}")]
             self._new_inbox()  # before all calls: without it, others take this process for gone
@@ -148,16 +168,17 @@ class Session:
         if self._started is None:
             return
         if self._started.done() and self._started.exception() is None:
-            last = self.call(("DEL", self._inbox, f"{self.prefix}done:{self.process}"))
+            last = self.call(("DEL", self.inbox.key, f"{self.prefix}done:{self.process}"))
             await asyncio.wait([last], timeout=CONNECTING)
         await self._end(ConnectionError(f"the connection to Redis at {self.address} is closed"))
 
     async def _end(self, error: Exception) -> None:
         tasks = [task for task in self._tasks if task is not asyncio.current_task()]
         self._tasks, self._started = [], None
+        self.presence.end()
         for task in tasks:
             task.cancel()
-        for _, _, future in (*self._sent, *self._queued):
+        for _, _, future, _ in (*self._sent, *self._queued):
             if not future.done():
                 future.set_exception(error)
                 _retrieved(future)
@@ -195,13 +216,13 @@ class Session:
 
     async def _greet(self, client: Client) -> None:
         """Load the script, and let all calls be sent that have no result yet."""
-        key = f"{self.prefix}format"
+        key, sent = f"{self.prefix}format", asyncio.get_running_loop().time()
         await client.send(
             [
                 ("SCRIPT", "LOAD", SCRIPT),
                 ("SET", key, FORMAT, "NX"),
                 ("GET", key),
-                ("PEXPIRE", self._inbox, self._milliseconds),
+                ("PEXPIRE", self.inbox.key, self._milliseconds),
             ]
         )
         loaded, _, found, is_there = [await client.receive() for _ in range(4)]
@@ -218,13 +239,20 @@ class Session:
         if self._is_lost:
             _log.warning("connected to Redis at %s again", self.address)
             self._is_lost = False
+        self.presence.extend(sent)
         assert self._started is not None
         if not self._started.done():
             self._started.set_result(None)
             self._tasks.append(asyncio.create_task(self._listen(), name=f"from {self.address}"))
             self._tasks.append(asyncio.create_task(self._stay(), name=f"at {self.address}"))
             return
-        calls = [*self._sent, *self._queued]
+        calls: list[_Call] = []
+        for call in self._sent:
+            if is_there or not call.is_volatile:
+                calls.append(call)
+            else:
+                _end_call(call, [])
+        calls += self._queued
         self._sent.clear()
         self._queued.clear()
         if not is_there:
@@ -262,8 +290,8 @@ class Session:
                 while self._queued and len(commands) < _AT_ONCE and size < _AT_ONCE_BYTES:
                     call = self._queued.popleft()
                     self._sent.append(call)  # before: the connection may be lost meanwhile
-                    commands.append(call[0])
-                    size += sum(map(len, call[0]))
+                    commands.append(call.command)
+                    size += sum(map(len, call.command))
                 try:
                     await client.send(commands)
                 except OSError:
@@ -285,25 +313,12 @@ class Session:
 
     async def _read(self, client: Client) -> None:
         result = await client.receive()
-        _, read, future = self._sent.popleft()
-        if future.done():
-            return  # the caller does not wait any more
-        try:
-            if isinstance(result, CommandFailed):
-                raise result
-            future.set_result(read(result))
-        except Exception as error:
-            future.set_exception(error)
+        _end_call(self._sent.popleft(), result)
 
     # ------------------------------------------------------------ the inbox
 
     def _new_inbox(self) -> None:
-        """Begin an inbox, whose numbers go on: the clock of another server may be behind."""
-        first, second = _order(self._heard)
-        begin = "XADD", self._inbox, f"{first}-{second + 1}", "begin", ""
-        self.send(begin, ("PEXPIRE", self._inbox, self._milliseconds))
-        while self._waiting:  # for what is lost
-            _settle(self._waiting.popleft()[1])
+        self.send(self.inbox.begin(), ("PEXPIRE", self.inbox.key, self._milliseconds))
         for renewed in self.renewals:
             renewed()
 
@@ -317,27 +332,25 @@ class Session:
         self._new_inbox()
 
     @property
-    def _inbox(self) -> str:
-        return f"{self.prefix}inbox:{self.process}"
-
-    @property
     def _milliseconds(self) -> int:
         return round(1000 * self.patience)
 
     async def _stay(self) -> None:
         """Let the server know that this process is there, and forget what was received."""
         while True:
-            await asyncio.sleep(self.patience / 3)
-            for beat in self.beats:
+            await asyncio.sleep(self.patience / BEATS)
+            for beat in list(self.beats):
                 beat()
-            is_heard = "PEXPIRE", self._inbox, self._milliseconds
+            is_heard = "PEXPIRE", self.inbox.key, self._milliseconds
+            sent = asyncio.get_running_loop().time()
             try:
                 is_there, _ = await self.call(
-                    is_heard, ("XTRIM", self._inbox, "MINID", self._heard), urgent=True
+                    is_heard, ("XTRIM", self.inbox.key, "MINID", self.inbox.last), urgent=True
                 )
             except CommandFailed as error:
                 _log.error("Redis at %s returned an error: %s", self.address, error)
                 continue
+            self.presence.extend(sent)
             if not is_there:
                 self._renew()
 
@@ -357,47 +370,23 @@ class Session:
             await self.call()  # which waits until the server is there
 
     async def _receive(self, client: Client) -> None:
-        block = self._milliseconds // 3
-        read = "XREAD", "COUNT", _AT_ONCE, "BLOCK", block, "STREAMS", self._inbox, self._heard
-        await client.send([read])
-        found = await client.receive()
-        if isinstance(found, CommandFailed):
-            raise ConnectionError(str(found))
-        for number, fields in found[0][1] if found else ():
-            self._heard = number.decode()
-            receive = self.receivers.get(fields[0].decode())
-            if receive is not None:
-                try:
-                    receive(*fields[1:])
-                except Exception:
-                    _log.exception("a message from Redis at %s could not be handled", self.address)
-        self._tell_waiting()
+        await self.inbox.receive(client, self._milliseconds // BEATS)
         # Replies are sent before the next read, because somebody waits for them: the handlers run
         # in the next turn of the event loop, and `_write` in the turn after it.
         await asyncio.sleep(0)
         if self._queued:
             await asyncio.sleep(0)
 
-    async def heard(self, number: bytes) -> None:
-        """Wait until the entry of this number, and all before it, have been received."""
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._waiting.append((number.decode(), future))
-        self._tell_waiting()
-        await future
 
-    def _tell_waiting(self) -> None:
-        while self._waiting and _order(self._waiting[0][0]) <= _order(self._heard):
-            _settle(self._waiting.popleft()[1])
-
-
-def _settle(future: asyncio.Future[None]) -> None:
-    if not future.done():
-        future.set_result(None)
-
-
-def _order(number: str) -> tuple[int, ...]:
-    """Return what entries are ordered by: milliseconds, and a number within one."""
-    return tuple(map(int, number.split("-")))
+def _end_call(call: _Call, result: Any) -> None:
+    if call.future.done():
+        return  # the caller does not wait any more
+    try:
+        if isinstance(result, CommandFailed):
+            raise result
+        call.future.set_result(call.read(result))
+    except Exception as error:
+        call.future.set_exception(error)
 
 
 def _retrieved(future: asyncio.Future[Any]) -> None:

@@ -304,6 +304,15 @@ class Cell(TaskProtocol, FiberOwner):
         """Send a message."""
         tell_in_envelope(self, message, options)
 
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+        """Tell a message, for a program or a coroutine.
+
+        Returns:
+            A reply that is settled when the message has found room; None if it has.
+        """
+        del fiber
+        self.tell_nowait(message, options)
+
     def link(self) -> Link | None:
         """Return the ask without whose reply this actor can never go on, if there is one."""
         driver = self.driver

@@ -272,11 +272,9 @@ class ConfiguredCell(Cell):
         if room is not None:
             await outcome(room)
 
+    @override
     def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
-        """Tell a message, for a program or a coroutine.
-
-        Returns:
-            A reply that is settled when the message has found room; None if it has.
+        """Tell a message, and follow the rule of a full mailbox.
 
         Raises:
             MailboxFull: If there is no room, and senders do not wait.

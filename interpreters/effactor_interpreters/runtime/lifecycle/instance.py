@@ -21,6 +21,7 @@ from effactor_interpreters.runtime.lifecycle.termination import (
     stopped,
     when_stopped,
 )
+from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.mailbox.stash import put_back
 from effactor_interpreters.runtime.messages.outcomes import WORK, as_raised, is_fatal
 from effactor_interpreters.runtime.messages.replies import END_OF, START_OF, Wait, wait_for
@@ -68,6 +69,8 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
     try:
         if host is not None:
             yield from host.arriving()
+        if (inbox := inbox_at_server(cell)) is not None:
+            yield from cell.finish(inbox.connect())
         if cell.leads is not None:
             yield from cell.leads.begin()
         yield from lifecycle_hooks.started(cell)

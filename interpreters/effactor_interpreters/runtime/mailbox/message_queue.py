@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from asyncio import CancelledError, isfuture
+from asyncio import isfuture
 from collections import deque
 from contextlib import nullcontext
 from functools import partial
@@ -16,7 +16,12 @@ from effactor_interpreters.runtime.kernel.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.mailbox.barriers import Barriers
 from effactor_interpreters.runtime.mailbox.checked_inbox import CheckedInbox, WrongInbox
-from effactor_interpreters.runtime.messages.dead_letters import SLOW, Refusal, refuse, tell_of_drop
+from effactor_interpreters.runtime.messages.dead_letters import (
+    Refusal,
+    arrived,
+    refuse,
+    tell_of_drop,
+)
 from effactor_interpreters.runtime.messages.envelope import (
     ACTS_FOR,
     MessageEnvelope,
@@ -28,12 +33,12 @@ from effactor_interpreters.runtime.messages.replies import when_settled
 from effactor_interpreters.runtime.messages.system_messages import PROBE, StopRequest, SystemMessage
 
 if TYPE_CHECKING:
-    from asyncio import Future
     from collections.abc import Callable
     from contextlib import AbstractContextManager
 
     from effactor.actors.messages.envelope import SendOptions
     from effactor.actors.settings.mailboxes import Queued
+    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration, ConfiguredCell
 
 _REST: Final = 0.1
@@ -242,7 +247,7 @@ class MessageQueue:
             self._wake()
         elif isfuture(refused):
             envelope.under_way = refused
-            refused.add_done_callback(partial(self._arrived, envelope))
+            refused.add_done_callback(partial(arrived, envelope))
         elif type(refused) is not Full:
             self._drop(refused)
             if refused is not envelope:
@@ -255,18 +260,6 @@ class MessageQueue:
                 envelope.reply.set_exception(self.turned_away(envelope))
         if self._behind is not None:
             self._release()
-
-    def _arrived(self, envelope: MessageEnvelope, under_way: Future[None]) -> None:
-        """Learn whether a server has a message that the inbox has sent there."""
-        error = CancelledError() if under_way.cancelled() else under_way.exception()
-        waiting = envelope.room if envelope.reply is None else envelope.reply
-        if error is None:
-            if envelope.room is not None and not envelope.room.done():
-                envelope.room.set_result(None)
-        elif waiting is None:
-            self.cell.system.dead_letter(envelope.message, self.cell.full_path, str(error), SLOW)
-        elif not waiting.done():
-            waiting.set_exception(error)
 
     def _failed(self, envelope: MessageEnvelope, error: Exception) -> None:
         """Learn that the inbox has failed to take an envelope."""
@@ -645,6 +638,12 @@ _MANY: Final = 64
 
 _ATTEMPTS: Final = 3
 """How often an inbox is asked for the messages left in it, if that fails."""
+
+
+def inbox_at_server(cell: Cell) -> Inbox | None:
+    """Return the inbox of an actor if its messages wait at a server; else None."""
+    inbox = None if cell.configuration is None else cell.configuration.inbox
+    return inbox if inbox is not None and inbox.is_elsewhere else None
 
 
 def _has_given_up(envelope: MessageEnvelope, waiting: Any) -> bool:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.programs.operations.mailbox import Stash, UnstashAll
 from effactor_interpreters.runtime.kernel.run import actor_of
 from effactor_interpreters.runtime.kernel.states import NO_MESSAGE, STASHED
+from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.mailbox.time_to_live import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
 
@@ -21,7 +22,7 @@ def _stash(_operation: Any, fiber: Fiber) -> None:
     """Mark the message that is being handled; it is kept when its program has ended.
 
     Raises:
-        RuntimeError: If no message is handled by a program.
+        RuntimeError: If no message is handled by a program, or the mailbox is at a server.
     """
     owner = fiber.owner
     if getattr(owner, "handling", NO_MESSAGE) is NO_MESSAGE:
@@ -29,6 +30,12 @@ def _stash(_operation: Any, fiber: Fiber) -> None:
             f"stash: {owner.full_path} is not handling a message here; stash() works only in the "
             "program that a message handler returns, not in a hook such as on_started or in "
             "run_free; in an `async def` handler, write `return stash()`"
+        )
+    actor: Any = owner
+    if inbox_at_server(actor.front) is not None:
+        raise RuntimeError(
+            f"stash: the mailbox of {owner.full_path} is at a server, which delivers the next "
+            "message only after this one; keep the message in the actor's state instead"
         )
     owner.handling = STASHED
 

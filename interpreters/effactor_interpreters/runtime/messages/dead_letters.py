@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import sys
+from asyncio import CancelledError
 from collections import deque
 from dataclasses import dataclass
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
@@ -17,6 +18,8 @@ from effactor.events import Dropped
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
+    from asyncio import Future
+
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
@@ -28,6 +31,7 @@ CLOSED: Final = "the system was shut down"
 SLOW: Final = "a subscriber of a topic is too slow"
 UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
+UNDELIVERED: Final = "they did not reach the mailbox"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
 
@@ -130,6 +134,20 @@ def refuse(
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
     elif not reply.done():
         reply.set_exception(error)
+
+
+def arrived(envelope: MessageEnvelope, under_way: Future[None]) -> None:
+    """Tell the sender whether a message has reached a mailbox outside of this process."""
+    error = CancelledError() if under_way.cancelled() else under_way.exception()
+    waiting = envelope.room if envelope.reply is None else envelope.reply
+    if error is None:
+        if envelope.room is not None and not envelope.room.done():
+            envelope.room.set_result(None)
+    elif waiting is None:
+        cell = envelope.cell
+        cell.system.dead_letter(envelope.message, cell.full_path, str(error), UNDELIVERED)
+    elif not waiting.done():
+        waiting.set_exception(error)
 
 
 def tell_of_drop(envelope: MessageEnvelope, error: BaseException) -> None:

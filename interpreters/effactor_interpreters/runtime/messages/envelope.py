@@ -72,7 +72,9 @@ class MessageEnvelope:
     source: str = ""  # path of its sender, where a simulated world keeps them apart
     stream: Any = None  # of replies, if its sender wants one
     kept_by: Any = None  # the user's own inbox that it waits in
-    under_way: Any = None  # a future that is done when the server has it to which an inbox sends it
+    under_way: Any = None  # a future that is done when a mailbox outside of this process has it
+    is_from_server: bool = False  # whether it has come back from there
+    may_wait: bool = True  # whether it may wait for room in another process
     room: Any = None  # the future of a `tell` that waits for room in the mailbox
     place: Any = None  # in a simulation, when it was sent, and which effect of its sender it is
     trail: Any = None  # what an earlier message passes on to all that follow from it
@@ -156,11 +158,11 @@ class MessageEnvelope:
             self._id = chosen or self.cell.system.world.identity()
         return self._id
 
-    def come_as(self, other: MessageEnvelope) -> None:
-        """Take the id and the headers with which it came back from a server."""
-        self._id = other.id
-        headers = {**self.headers, **other.headers}
-        self.options = replace(self.options or SendOptions(), headers=headers)
+    def come_as(self, stored_id: str, lease: int) -> None:
+        """Take the id and the number of the lease with which it came back from a server."""
+        options = self.options or SendOptions()
+        self._id, self.is_from_server = options.id or stored_id, True
+        self.options = replace(options, headers={**options.headers, "lease": lease})
 
     @property
     def correlation_id(self) -> str:

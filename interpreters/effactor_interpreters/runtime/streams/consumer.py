@@ -46,6 +46,17 @@ class ReplyStream(Iterated[Any]):
         self._open = open_
         self._stream: Stream | None = None
 
+    def send(self) -> Stream:
+        """Send the message. Without this call, the request for the first item does so."""
+        # Kept before it is sent: its handler may begin at once, and have it closed.
+        stream = self._stream = self._open()
+        try:
+            stream.send()
+        except BaseException:
+            self._stream = None
+            raise
+        return stream
+
     @override
     async def __anext__(self) -> Any:
         """Wait for the next item.
@@ -61,13 +72,7 @@ class ReplyStream(Iterated[Any]):
                 return stream.take()  # the usual case: it is there, and the consumer is the same
         try:
             if stream is None:
-                # Kept before it is sent: its handler may begin at once, and have it closed.
-                stream = self._stream = self._open()
-                try:
-                    stream.send()
-                except BaseException:
-                    self._stream = None
-                    raise
+                stream = self.send()
             system = stream.cell.system
             asker = Asker(system)
             taker = asker.cell or outsider(system)

@@ -187,6 +187,7 @@ class ActorSystem(Registry, metaclass=_SystemType):
         self.virtual_actors: VirtualActorRegistry | None = None
         if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
             made = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
+            made = "; write RedisBroker(url)" if isinstance(broker, str) else made
             msg = f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}"
             raise TypeError(msg)
         self._broker = broker

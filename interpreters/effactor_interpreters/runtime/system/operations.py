@@ -17,7 +17,6 @@ from effactor.programs.exits import Cancellation, Interrupted
 from effactor.programs.structure import function_name, is_program
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.asking.ask import awaiting, enter_in_envelope
 from effactor_interpreters.runtime.asking.asker import Asker
@@ -111,11 +110,8 @@ def _tell(operation: ops.Tell, fiber: Fiber) -> Any:
     if cell is None:
         error = system.nobody(operation.ref, message)
         system.dead_letter(message, error.target, error.reason, NOBODY)
-    elif isinstance(cell, ConfiguredCell):
-        room = cell.send(message, operation.options, fiber)
-        return None if room is None else SUSPENDED
-    else:
-        cell.tell_nowait(message, operation.options)
+    elif cell.send(message, operation.options, fiber) is not None:
+        return SUSPENDED
     return None
 
 

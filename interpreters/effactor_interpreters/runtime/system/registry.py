@@ -40,6 +40,7 @@ from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.instance import stop_is_coming
 from effactor_interpreters.runtime.lifecycle.restart_limits import Restarts
 from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped, stopper
+from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import (
     NOBODY,
     UNSTARTED,
@@ -229,7 +230,8 @@ class Registry(Scheduler):
                 raise
         if factory is not kind:
             cell.cold_state.factory = factory
-        if cell.behavior.has_started or how.middlewares or type(factory) is Pool:
+        connects = how.mailbox is not None and inbox_at_server(cell) is not None
+        if cell.behavior.has_started or how.middlewares or type(factory) is Pool or connects:
             cell.cold_state.starting = True
         elif not cell.is_plain or self.observed:
             cell.ready_for_mail()
@@ -331,7 +333,7 @@ class Registry(Scheduler):
         address = remote_address(path)
         if address is None or address.system != self.name:
             return None
-        return self.cells.get(address.path)
+        return self.cells.get(address.path) if self.topics.broker.is_at(address.server) else None
 
     def at(self, path: str) -> ActorRef[Any]:
         """Find a living actor by its path, with or without the system's name in front.

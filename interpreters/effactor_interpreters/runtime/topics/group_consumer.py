@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextvars import Context
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, Literal, final
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor.actors.messages.envelope import SendOptions
 from effactor.errors import MailboxFull, MessageDropped, Unhandled
@@ -29,7 +29,6 @@ _QUICK: Final = 0.05
 handler may begin that much later than its lease at the broker."""
 
 
-@final
 class GroupConsumer:
     """Asks an actor to handle the messages of a consumer group, and acknowledges them."""
 
@@ -126,16 +125,11 @@ class GroupConsumer:
             return subscription.undecodable != "stop" or self._ends()
         if not number and self._subscriptions.is_given_up(subscription, batch, found[0]):
             return True
-        options = None
-        if not cell.is_plain:
-            key = batch.messages[number][1]
-            headers = {"topic": batch.topic, "key": key, "lease": batch.lease}
-            options = SendOptions(id=batch.id_of(number), headers=headers)
         tries = 0 if number else batch.tries
         while True:
             tries += 1
             try:
-                await cell.ask(found[0], timeout=subscription.lease, options=options)
+                await self._deliver(found[0], batch, number)
             except Exception as error:
                 if not cell.is_alive or cell.system.closing:
                     return self._ends()
@@ -148,6 +142,15 @@ class GroupConsumer:
                     return False  # its lease is over, and another member has the message
             else:
                 return True
+
+    async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
+        """Let the actor handle a message once; raise what that ends with."""
+        options = None
+        if not self._cell.is_plain:
+            key = batch.messages[number][1]
+            headers = {"topic": batch.topic, "key": key, "lease": batch.lease}
+            options = SendOptions(id=batch.id_of(number), headers=headers)
+        await self._cell.ask(message, timeout=self._subscription.lease, options=options)
 
     def _ends(self) -> Literal[False]:
         """End the subscription: other members get the messages that are left."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from effactor.actors.messages.envelope import SendOptions
@@ -129,6 +130,9 @@ class Subscriptions:
 
     def lost(self, topic: str, message: Any, reason: str) -> None:
         """Make a dead letter of a message that consumer groups will not receive."""
+        if type(message) is Encoded:
+            with suppress(Undecodable):
+                message = decode(self._topic(topic), message)
         self.system.dead_letter(message, topic, reason, SLOW)
 
     def _topic(self, name: str) -> Topic[Any] | None:
@@ -189,11 +193,11 @@ class Subscriptions:
         self,
         subscription: Subscription[Any],
         subscriber: Cell | Subscriber,
-        broker: Broker | None = None,
+        consumer: Callable[..., GroupConsumer] = GroupConsumer,
     ) -> None:
         """Let an actor, or code outside of actors, receive messages, until it ends.
 
-        A consumer group may be at another *broker* than the system's.
+        *consumer* makes what gives the messages of a consumer group to an actor.
         """
         place = subscription, subscriber
         if place in self._plain or place in self._consumers:
@@ -203,7 +207,7 @@ class Subscriptions:
             self._check(topic, subscriber)
         if subscription.group is not None:
             cell = cast("Cell", subscriber)
-            self._consumers[subscription, cell] = GroupConsumer(self, subscription, cell, broker)
+            self._consumers[subscription, cell] = consumer(self, subscription, cell)
             return
         ends: tuple[Callable[[], None], ...] = (
             self.broker.listen(topic.name if isinstance(topic, Topic) else ""),

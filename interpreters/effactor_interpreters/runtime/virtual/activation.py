@@ -18,7 +18,7 @@ from effactor_interpreters.runtime.actors.router import PATIENCE
 from effactor_interpreters.runtime.engine.fibers.signals import FATAL
 from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.kernel.states import STOPPED
-from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
+from effactor_interpreters.runtime.messages.dead_letters import UNDELIVERED, Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.outcomes import as_raised
 from effactor_interpreters.runtime.messages.replies import Callback, handler_failed, redirect
@@ -217,7 +217,8 @@ class Activation:
             except (*FATAL, ActiveElsewhere):
                 raise
             except BaseException as error:
-                if isinstance(error, CancelledError) and self.cell.killed is not None:
+                is_killed = isinstance(error, CancelledError) and self.cell.killed is not None
+                if is_killed or store.is_exclusive:
                     raise
                 self._log("put", "the actor starts anyway, and no other process can find it", error)
 
@@ -253,7 +254,10 @@ class Activation:
         assert error is not None
         if isinstance(error, ActiveElsewhere):
             system = self.cell.system
-            forward(system.topics.broker.remote(system, error.address), item)
+            try:
+                forward(system.topics.broker.remote(system, error.address), item)
+            except Exception as refused:  # only for a tell, whose sender has gone on
+                system.dead_letter(message, error.address, str(refused), UNDELIVERED)
             return
         if reply is not None:
             if not reply.done():

@@ -1,0 +1,86 @@
+"""`ProcessInbox`: the stream at the server that has everything that is sent to this process."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor_interpreters.brokers.redis.client import CommandFailed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.brokers.redis.client import Client
+
+_log = logging.getLogger("effactor.redis")
+
+_AT_ONCE: Final = 500
+"""How many entries are read together."""
+
+
+@final
+class ProcessInbox:
+    """Reads the entries of the inbox in order, and gives each to its receiver.
+
+    Attributes:
+        key: The key of the stream.
+        receivers: The functions that take the fields of entries, by the kinds of entries.
+        last: The number of the last entry that was received.
+    """
+
+    def __init__(self, key: str) -> None:
+        """Begin before the first entry."""
+        self.key: Final = key
+        self.receivers: Final[dict[str, Callable[..., None]]] = {}
+        self.last: str = "0-0"
+        self._waiting: deque[tuple[str, asyncio.Future[None]]] = deque()  # for entries
+
+    def begin(self) -> tuple[Any, ...]:
+        """Return the command that creates the stream. What the old one had is lost.
+
+        Its numbers go on, because the clock of another server may be behind.
+        """
+        while self._waiting:
+            self._wake_first()
+        first, second = _order(self.last)
+        return "XADD", self.key, f"{first}-{second + 1}", "begin", ""
+
+    async def receive(self, client: Client, milliseconds: int) -> None:
+        """Receive the next entries, and wait for them at most so long."""
+        read = "XREAD", "COUNT", _AT_ONCE, "BLOCK", milliseconds, "STREAMS", self.key, self.last
+        await client.send([read])
+        found = await client.receive()
+        if isinstance(found, CommandFailed):
+            raise ConnectionError(str(found))
+        for number, fields in found[0][1] if found else ():
+            self.last = number.decode()
+            receive = self.receivers.get(fields[0].decode())
+            if receive is not None:
+                try:
+                    receive(*fields[1:])
+                except Exception:
+                    _log.exception("a message from Redis could not be handled")
+        self._wake_waiting()
+
+    async def heard(self, number: bytes) -> None:
+        """Wait until the entry of this number, and all before it, have been received."""
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiting.append((number.decode(), future))
+        self._wake_waiting()
+        await future
+
+    def _wake_waiting(self) -> None:
+        while self._waiting and _order(self._waiting[0][0]) <= _order(self.last):
+            self._wake_first()
+
+    def _wake_first(self) -> None:
+        _, future = self._waiting.popleft()
+        if not future.done() and not future.get_loop().is_closed():
+            future.set_result(None)
+
+
+def _order(number: str) -> tuple[int, ...]:
+    """Return what entries are ordered by: milliseconds, and a number within one."""
+    return tuple(map(int, number.split("-")))

@@ -1,0 +1,135 @@
+"""`MailboxConsumer`: gives the messages of a `RedisMailbox` to its actor."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, final
+
+from typing_extensions import override
+
+from effactor.actors.messages.envelope import SendOptions
+from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
+from effactor.traces.quoting import quoted
+from effactor_interpreters.brokers.redis.json import decode
+from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.messages.replies import handler_failed
+from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
+
+if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Callable
+
+    from effactor.topics.broker import Batch
+    from effactor_interpreters.brokers.redis.broker import RedisBroker
+    from effactor_interpreters.remote.pending import Request
+
+
+@final
+class MailboxConsumer(GroupConsumer):
+    """A member of the mailbox's group. It keeps the lease as long as a handler runs."""
+
+    def __init__(
+        self, *group: Any, broker: RedisBroker, take_ask: Callable[[str], Request | None]
+    ) -> None:
+        """Join the group; *take_ask* returns the ask of a number if it was sent to this actor."""
+        super().__init__(*group, broker=broker)
+        self._hosted = broker.actors.hosted
+        self._take_ask = take_ask
+
+    @override
+    async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
+        cell, system = self._cell, self._cell.system
+        about = decode(str(batch.messages[number][1]))
+        streams = "ask_stream" in about
+        ask, sent = about.pop("ask_stream" if streams else "ask", ""), about.pop("sent", None)
+        request = self._take_ask(ask)
+        if request is not None and request.envelope is not None:
+            envelope, reply = request.envelope, request.reply
+        else:
+            reply = None
+            if ask:
+                reply = self._hosted.reply_to(ask)
+                reply.message = message
+                if streams:
+                    reason = "ask_stream works only with the actor that takes the messages"
+                    reply.set_exception(MessageDropped(cell.full_path, message, reason))
+                    return
+            kind: Any = "ask" if ask else "tell"
+            envelope = MessageEnvelope(cell, message, kind, None, SendOptions(**about), None)
+            if sent is not None:
+                envelope.sent -= system.world.now().timestamp() - sent
+        envelope.come_as(batch.id_of(number), batch.lease)
+        outcome = _Outcome(envelope, reply, is_local=request is not None)
+
+        def renew() -> None:
+            nonlocal timer
+            if self._member.acknowledge(batch, number):
+                timer = system.loop.call_later(self._subscription.lease / 4, renew)
+
+        timer = system.loop.call_later(self._subscription.lease / 4, renew)
+        try:
+            system.world.deliver(cell, item_of(envelope, outcome))
+            await outcome.ended
+        finally:
+            timer.cancel()
+
+
+@final
+class _Outcome:
+    """The reply object of a message from the server. It tells both the sender and the consumer.
+
+    Attributes:
+        ended: Done when the message can be acknowledged; fails if it has to be delivered again.
+    """
+
+    def __init__(self, envelope: MessageEnvelope, reply: Any, *, is_local: bool) -> None:
+        """Begin; *reply* is None for a tell, and *is_local* whether this actor was asked."""
+        self._is_local = is_local
+        self.ended: Future[None] = envelope.cell.system.loop.create_future()
+        self._cell, self._message, self._reply = envelope.cell, envelope.message, reply
+
+    def done(self) -> bool:
+        """Tell whether it is settled. A sender that stops waiting does not settle it."""
+        return self.ended.done()
+
+    def add_done_callback(self, function: Callable[[Any], object]) -> None:
+        """Call *function* when it is settled."""
+        self.ended.add_done_callback(function)
+
+    @property
+    def _is_awaited(self) -> bool:
+        return self._reply is not None and not self._reply.done()
+
+    def set_result(self, value: Any) -> None:
+        """Settle with the reply of the handler."""
+        if self._is_awaited:
+            self._reply.set_result(value)
+        self.ended.set_result(None)
+
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what the handler raised. A tell is tried again, and an ask is not."""
+        if self._reply is None:
+            self.ended.set_exception(error)
+            return
+        is_heard = self._is_local and self._is_awaited
+        if not is_heard and not is_declared(self._message, error):
+            text = "%s: handling the ask %s failed: %s"
+            cell = self._cell
+            cell.system.log.warning(text, cell.full_path, quoted(self._message), quoted(error))
+        if self._is_awaited:
+            handler_failed(self._reply, error)
+        self.ended.set_result(None)
+
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with the reason why no handler has finished the message."""
+        if self.done():
+            return
+        if isinstance(error, MessageDropped | Unhandled | AskCancelled):
+            refuse(self._cell, self._message, self._reply, Refusal(error))
+            self.ended.set_result(None)
+            return
+        # The next actor gets the message, and can reply to a sender that asked another actor.
+        if self._is_local and self._is_awaited:
+            self._reply.set_exception(AskLost(self._cell.full_path, self._message))
+        self.ended.set_exception(error)
