@@ -108,7 +108,10 @@ class PendingRequests:
         kind, _, before = kind.partition(b" ")
         if kind == b"lost" or (before and int(before) != request.stream.produced):
             self.lose(request)
-            return
+        elif kind != b"sent":
+            self._take(request, kind, data)
+
+    def _take(self, request: Request, kind: bytes, data: bytes) -> None:
         try:
             value = self._read(request, kind, data)
         except Undecodable as error:

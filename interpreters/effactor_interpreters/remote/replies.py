@@ -33,6 +33,7 @@ class RemoteReply:
         self.cell: Cell | None = None  # which has the message
         self.token: CancellationToken | None = None
         self.task: asyncio.Task[None] | None = None  # which takes the items of a stream
+        self._sent = 0  # how many of them
         self._taken = 0  # how many of them the consumer has taken
         self._reminded: asyncio.Event | None = None
         self._missed = 0  # reminders since the last one
@@ -113,6 +114,8 @@ class RemoteReply:
 
     def remind(self, taken: int) -> None:
         """Learn that the sender still waits, and how many items it has taken."""
+        if self._sent > taken == self._taken:
+            self._send(f"sent {self._sent}", b"")  # so that the sender notices a lost item
         self._taken, self._missed = taken, 0
         if self._reminded is not None:
             self._reminded.set()
@@ -133,15 +136,14 @@ class RemoteReply:
         self.task.add_done_callback(lambda _: stream.close())
 
     async def _send_items(self, stream: ReplyStream, ahead: int) -> None:
-        sent = 0
         try:
             async for item in stream:
-                while sent - self._taken >= ahead:
+                while self._sent - self._taken >= ahead:
                     self._reminded = asyncio.Event()
                     await self._reminded.wait()
-                self._send(f"item {sent}", write_reply(self.message, item, self._codec))
-                sent += 1
+                self._send(f"item {self._sent}", write_reply(self.message, item, self._codec))
+                self._sent += 1
         except Exception as error:
             self.handler_failed(error)
         else:
-            self.finish(f"end {sent}")
+            self.finish(f"end {self._sent}")
