@@ -156,6 +156,8 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
 
 async def between_processes(effort: Effort, url: str) -> list[Row]:
     """Ask an actor in another process, one ask after the other, and many at once."""
+    import redis.asyncio
+
     child = subprocess.Popen(  # noqa: ASYNC220, S603 - our own file, before anything is measured
         [sys.executable, "-m", "benchmarks.processes", url],
         stdout=subprocess.PIPE,
@@ -168,11 +170,19 @@ async def between_processes(effort: Effort, url: str) -> list[Row]:
             address = ActorRef[int].at(f"{url}/bench-server/double")
             rates: list[float] = []
             waits: list[float] = []
+            bare_waits: list[float] = []
+            bare: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+            last = b"0"
             for _ in range(effort.repetitions):
                 for number in range(effort.times(1000)):
                     began = time.perf_counter()
                     await system.ask(address, number)
                     waits.append(time.perf_counter() - began)
+                for number in range(effort.times(1000)):
+                    began = time.perf_counter()
+                    await bare.xadd("requests", {"m": number})
+                    last = (await bare.xread({"replies": last}, block=1000))[0][1][0][0]
+                    bare_waits.append(time.perf_counter() - began)
                 began, asks = time.perf_counter(), effort.times(5000) // AT_ONCE
 
                 async def ask_some(times: int = asks) -> None:
@@ -181,13 +191,20 @@ async def between_processes(effort: Effort, url: str) -> list[Row]:
 
                 await asyncio.gather(*(ask_some() for _ in range(AT_ONCE)))
                 rates.append(asks * AT_ONCE / (time.perf_counter() - began))
+            await bare.aclose()
     finally:
         child.kill()
         child.communicate()
-    wait, rate = median(waits) * 1000, median(rates)
+    wait, bare_wait, rate = median(waits) * 1000, median(bare_waits) * 1000, median(rates)
     detail = "wall-clock time, two processes and the server"
     return [
         Row(TOPIC, "ask another process, median", wait, "ms", detail, 1.0, at_least=False),
+        Row(
+            *(TOPIC, "ask another process, against redis-py", wait / bare_wait, "x as long"),
+            f"{wait:.2f} ms against {bare_wait:.2f} ms over two streams",
+            1.5,
+            at_least=False,
+        ),
         Row(TOPIC, f"ask another process, {AT_ONCE} at once", rate, "a second", detail, 3000),
     ]
 
@@ -214,11 +231,18 @@ def redis_server() -> Generator[str]:
 
 
 async def serve(url: str) -> None:
-    """Reply until the process is killed."""
+    """Reply until the process is killed, with an actor and with redis-py."""
+    import redis.asyncio
+
     async with ActorSystem("bench-server", broker=RedisBroker(url)) as system:
         await system.spawn(Server, "double")
         print("ready", flush=True)
-        await system.serve()
+        bare: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+        last = b"0"
+        while True:
+            for _, entries in await bare.xread({"requests": last}, block=1000):
+                last, fields = entries[0]
+                await bare.xadd("replies", fields)
 
 
 if __name__ == "__main__":

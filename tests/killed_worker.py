@@ -7,7 +7,7 @@ import sys
 
 from typing_extensions import override
 
-from effactor import Actor, ActorSystem
+from effactor import Actor, ActorRef, ActorSystem
 from effactor.interpreters import (
     RedisBroker,
     RedisMailbox,
@@ -37,6 +37,28 @@ class Member(Worker):
         return [Subscription(numbers, group="workers")]
 
 
+class Subscriber(Worker):
+    @override
+    def subscriptions(self) -> list[Subscription[int]]:
+        return [Subscription(numbers)]
+
+
+async def send(system: ActorSystem, kind: str, url: str, number: int) -> None:
+    """Send a number to the worker of a kind."""
+    if kind in {"group", "topic"}:
+        await system.publish(numbers, number)
+    else:
+        await system.tell(ActorRef[int].at(f"{url}/workers/worker"), number)
+
+
+async def sender(url: str, kind: str) -> None:
+    async with ActorSystem("sender", broker=RedisBroker(url)) as system:
+        for number in (1, 2, 3):
+            await send(system, kind, url, number)
+        print("ready", flush=True)  # noqa: T201
+        await system.serve()
+
+
 async def main(url: str, kind: str, life: str) -> None:
     """Run a worker; in its first life it never ends the number 2."""
     Worker.waits = life == "first"
@@ -48,10 +70,12 @@ async def main(url: str, kind: str, life: str) -> None:
             for number in (1, 2, 3) if life == "first" else ():
                 await worker.tell(number)
         else:
-            await system.spawn(Member if kind == "group" else Worker, "worker")
+            await system.spawn({"group": Member, "topic": Subscriber}.get(kind, Worker), "worker")
+            await broker.start()  # until the server knows its subscription
         print("ready", flush=True)  # noqa: T201
         await system.serve()
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:]))
+    url, kind, life = sys.argv[1:]
+    asyncio.run(sender(url, kind) if life == "sender" else main(url, kind, life))

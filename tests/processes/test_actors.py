@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from redis_servers import RedisServer, new_prefix
+from typing_extensions import override
 
 from effactor import (
     Actor,
@@ -30,6 +32,7 @@ from effactor.errors import (
     Unencodable,
     Unhandled,
 )
+from effactor.interpreters import RedisBroker
 
 if TYPE_CHECKING:
     from processes.conftest import Connect, Run
@@ -293,6 +296,8 @@ def test_an_address_at_home_is_an_actor_of_this_process(run: Run) -> None:
     ("path", "hint"),
     [
         ("redis://user:secret@host/shop/inventory", "write redis://host/..."),
+        ("redis://user:secret/1@host/shop/inventory", "write redis://host/..."),
+        ("redis://host/shop/inventory?password=secret", "write redis://host/..."),
         ("redis://host/inventory", "must look like"),
         ("redis://host//inventory", "must look like"),
         ("http://host/shop/inventory", "must look like"),
@@ -308,3 +313,79 @@ async def test_without_a_broker_that_reaches_other_processes_the_way_out_is_name
     async with ActorSystem() as system:
         with pytest.raises(RuntimeError, match=r"broker=RedisBroker"):
             await system.ask(ActorRef.at(INVENTORY), Wait(1))
+
+
+class Raiser(Actor[int]):
+    """Raises the error of a number."""
+
+    @override
+    def on_receive(self, message: int) -> None:
+        raise ERRORS[message]
+
+
+ERRORS = [
+    ExceptionGroup("two", [ValueError("one"), ExceptionGroup("inner", [KeyError((1, 2))])]),
+    UnicodeDecodeError("utf-8", b"\xff", 0, 1, "invalid start byte"),
+    FileNotFoundError(2, "No such file", "/nope"),
+    SyntaxError("invalid syntax", ("f", 1, 3, "a b")),
+    ValueError("a file name that is no text: \udcff"),
+]
+
+
+def test_built_in_errors_come_back_as_they_were_raised(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with (
+            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("web", broker=connect()) as web,
+        ):
+            for number in range(len(ERRORS)):
+                await shop.spawn(Raiser, f"r{number}")
+            asks = (web.ask(ActorRef.at(f"{SERVER}/shop/r{n}"), n) for n in range(len(ERRORS)))
+            return await asyncio.gather(*asks, return_exceptions=True)
+
+    *same, escaped = run(scenario)
+    assert [(repr(each), str(each)) for each in same] == [
+        (repr(each), str(each)) for each in ERRORS[:-1]
+    ]
+    assert (type(escaped), str(escaped)) == (ValueError, r"a file name that is no text: \udcff")
+
+
+def test_a_stream_is_not_overtaken_by_the_next_message(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with (
+            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("web", broker=connect()) as web,
+        ):
+            actor = Inventory()
+            await shop.spawn(lambda: actor, "inventory")
+            inventory = await web.get_actor(INVENTORY)
+            items: Any = inventory.ask_stream(List(1))
+            items.send()
+            await inventory.ask(Wait(0))
+            await items.aclose()
+            return actor.log
+
+    assert run(scenario) == [0, "ended"]
+
+
+def test_a_tell_without_waiting_is_confirmed_before_the_system_ends(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with ActorSystem("shop", broker=connect()) as shop:
+            actor = Inventory()
+            await shop.spawn(lambda: actor, "inventory")
+            async with ActorSystem("web", broker=connect()) as web:
+                inventory = await web.get_actor(INVENTORY)
+                inventory.tell_nowait(Reserve("tea", 1))
+        return actor.left, list(web.dead_letters)
+
+    assert run(scenario) == (9, [])
+
+
+async def test_an_address_at_another_server_is_no_actor_of_this_process(
+    redis_server: RedisServer,
+) -> None:
+    broker = RedisBroker(redis_server.url, prefix=new_prefix())
+    async with ActorSystem("shop", broker=broker) as shop:
+        await shop.spawn(Inventory, "inventory")
+        with pytest.raises(RuntimeError, match="uses the server elsewhere, but this system uses"):
+            await shop.ask(ActorRef.at("redis://elsewhere/shop/inventory"), Wait(0))

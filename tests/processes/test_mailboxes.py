@@ -10,12 +10,16 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem
-from effactor.errors import MailboxFull, Unencodable
-from effactor.interpreters import RedisMailbox, SkipRepeats
+from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_tell, stash
+from effactor.errors import AskLost, MailboxFull, Unencodable
+from effactor.interpreters import RedisMailbox, RedisModel, SkipRepeats, simulate
+from effactor.mailboxes import MemoryMailbox
 
 if TYPE_CHECKING:
     from processes.conftest import Connect, Run
+
+
+WORKER = "redis://localhost/shop/worker"
 
 
 class Worker(Actor[int | str]):
@@ -27,12 +31,16 @@ class Worker(Actor[int | str]):
 
     @override
     async def on_receive(self, message: int | str) -> str:
-        self.log.append(("begins", message, self.context.message.headers["lease"]))
+        self.log.append(("begins", message, self.context.message.headers.get("lease")))
         await asyncio.sleep(self.seconds)
         if message == "bad":
             raise ValueError(message)
         self.log.append((message, self.context.message.id))
         return f"done {message}"
+
+
+def handled_in(log: list[Any]) -> list[Any]:
+    return [each[0] for each in log if each[0] != "begins"]
 
 
 def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
@@ -80,8 +88,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
         return logs[busy], logs[not busy]
 
     first, second = run(scenario)
-    handled = [each[0] for log in (first, second) for each in log if each[0] != "begins"]
-    assert handled == list(range(10))
+    assert handled_in(first + second) == list(range(10))
 
 
 def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
@@ -103,32 +110,204 @@ def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
 
 
 @pytest.mark.parametrize("overflow", ["block", "reject", "drop_newest", "drop_oldest"])
-def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any) -> None:
+@pytest.mark.parametrize("sender", ["same process", "by address", "by the mailbox"])
+def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any, sender: str) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with (
+            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("web", broker=connect()) as web,
+        ):
+            log: list[Any] = []
+            box = RedisMailbox(shop.topics.broker, "inbox", 2, overflow=overflow)
+            worker = await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
+            await worker.tell(0)
+            await asyncio.sleep(1)  # it is being handled, and still counts
+            if sender == "by address":
+                worker = await web.get_actor(WORKER)
+            elif sender == "by the mailbox":
+                box = RedisMailbox(web.topics.broker, "inbox", 2, overflow=overflow)
+                worker = await web.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
+            rejected: list[int] = []
+            for number in (1, 2, 3):
+                try:
+                    await worker.tell(number)
+                except MailboxFull:
+                    rejected.append(number)
+            await asyncio.sleep(60)
+            dead = [letter.message for letter in (*shop.dead_letters, *web.dead_letters)]
+            return handled_in(log), rejected, dead
+
+    expected: dict[str, Any] = {
+        "block": ([0, 1, 2, 3], [], []),
+        "reject": ([0, 1], [2, 3], []),
+        "drop_newest": ([0, 1], [], [2, 3]),
+        "drop_oldest": ([0, 2, 3], [], [0, 1]),  # the first was fetched before it was dropped
+    }
+    assert run(scenario) == expected[overflow]
+
+
+@pytest.mark.parametrize("overflow", ["block", "reject"])
+def test_a_tell_from_another_process_follows_the_rule_of_a_mailbox_in_memory(
+    run: Run, overflow: Any
+) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with (
+            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("web", broker=connect()) as web,
+        ):
+            log: list[Any] = []
+            box = MemoryMailbox(1, overflow=overflow)
+            await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
+            worker = await web.get_actor(WORKER)
+            for number in (0, 1):
+                await worker.tell(number)
+                await asyncio.sleep(1)
+            worker.tell_nowait(2)
+            ended = await web.run_free(free_tell(worker, 3).exit())
+            await asyncio.sleep(60)
+            return handled_in(log), repr(ended), [letter.message for letter in web.dead_letters]
+
+    handled, ended, dead = run(scenario)
+    assert (handled, dead) == ([0, 1, 3] if overflow == "block" else [0, 1], [2])
+    assert ("MailboxFull" in ended) == (overflow == "reject")
+
+
+def test_no_message_overtakes_one_that_waits_for_room(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
             log: list[Any] = []
-            box = RedisMailbox(shop.topics.broker, "inbox", 2, overflow=overflow)
-            worker = await shop.spawn(lambda: Worker(log, 1), "worker", mailbox=box)
-            outcomes = await asyncio.gather(
-                *(worker.tell(number) for number in range(4)), return_exceptions=True
-            )
-            await asyncio.sleep(20)
-            handled = [each[0] for each in log if each[0] != "begins"]
-            lost = {"block": 0, "reject": 0, "drop_newest": 2, "drop_oldest": 2}
-            assert len(shop.dead_letters) == lost[overflow]
-            return handled, [type(each) for each in outcomes if each is not None]
+            box = RedisMailbox(shop.topics.broker, "inbox", 2)
+            worker = await shop.spawn(lambda: Worker(log, 0.03), "worker", mailbox=box)
+            for number in range(10):
+                worker.tell_nowait(number)
+                await asyncio.sleep(0.01)
+            await worker.ask("last")
+            return handled_in(log)
 
-    handled, errors = run(scenario)
-    # The messages are sent at the same time, so any of them may be the ones that find room.
-    expected: dict[str, Any] = {
-        "block": (4, []),
-        "reject": (2, [MailboxFull] * 2),
-        "drop_newest": (2, []),
-        "drop_oldest": (2, []),
-    }
-    number, raised = expected[overflow]
-    assert errors == raised
-    assert len(handled) - number in ({0, 1} if overflow == "drop_oldest" else {0})
+    assert run(scenario) == [*range(10), "last"]
+
+
+def test_an_ask_gets_its_reply_from_the_actor_that_takes_the_messages(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        logs: tuple[list[Any], ...] = ([], [])
+        async with AsyncExitStack() as stack:
+            replies: list[str] = []
+            for log in logs:
+                system = await stack.enter_async_context(ActorSystem(broker=connect()))
+                box = RedisMailbox(system.topics.broker, "inbox")
+                worker = await system.spawn(partial(Worker, log), mailbox=box)
+                replies.append(await worker.ask(len(replies)))
+                with pytest.raises(ValueError, match="bad"):
+                    await worker.ask("bad")
+        return replies, [handled_in(log) for log in logs]
+
+    assert run(scenario) == (["done 0", "done 1"], [[0, 1], []])
+
+
+def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        log: list[Any] = []
+        async with ActorSystem("shop", broker=connect()) as shop:
+            box = RedisMailbox(shop.topics.broker, "inbox")
+            worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
+            asks = [worker.ask_nowait(number) for number in (1, 2)]
+            await asyncio.sleep(1)
+            await worker.stop("now")
+            errors = await asyncio.gather(*asks, return_exceptions=True)
+            worker = await shop.spawn(lambda: Worker(log), mailbox=box)
+            return [type(each) for each in errors], await worker.ask(3), handled_in(log)
+
+    assert run(scenario) == ([AskLost, AskLost], "done 3", [1, 2, 3])
+
+
+def test_an_ask_whose_message_is_dropped_ends(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        async with ActorSystem("shop", broker=connect()) as shop:
+            box = RedisMailbox(shop.topics.broker, "inbox", 1, overflow="drop_oldest")
+            worker = await shop.spawn(lambda: Worker([], 10), mailbox=box)
+            await worker.tell(0)
+            await asyncio.sleep(1)
+            dropped = worker.ask_nowait(1)
+            await worker.tell(2)
+            with pytest.raises(AskLost):
+                await dropped
+
+    run(scenario)
+
+
+def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
+    async def scenario(connect: Connect) -> Any:
+        log: list[Any] = []
+        async with AsyncExitStack() as stack:
+            workers: list[ActorRef[int | str]] = []
+            for _ in range(2):
+                system = await stack.enter_async_context(ActorSystem(broker=connect()))
+                box = RedisMailbox(system.topics.broker, "inbox", lease=2)
+                workers.append(await system.spawn(lambda: Worker(log, 7), mailbox=box))
+            await workers[0].tell(1)
+            await asyncio.sleep(30)
+        return [each[0] for each in log]
+
+    assert run(scenario) == ["begins", 1]
+
+
+def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
+    class Reader(Actor[int]):
+        @override
+        async def on_receive(self, message: int) -> None:
+            envelope = self.context.message
+            read.append((envelope.id, envelope.correlation_id, dict(envelope.headers)))
+
+    read: list[Any] = []
+
+    async def scenario(connect: Connect) -> Any:
+        read.clear()
+        async with ActorSystem("shop", broker=connect()) as shop:
+            reader = await shop.spawn(Reader, mailbox=RedisMailbox(shop.topics.broker, "inbox"))
+            options = SendOptions(id="order-1", correlation_id="c", headers={"topic": "inbox"})
+            await reader.tell(1, options=options)
+            await asyncio.sleep(1)
+
+    run(scenario)
+    assert read == [("order-1", "c", {"topic": "inbox", "lease": 1})]
+
+
+def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> None:
+    async def scenario() -> Any:
+        async with ActorSystem("shop") as shop:
+            log: list[Any] = []
+            box = RedisMailbox(RedisModel(), "inbox")
+            worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
+            for number, seconds in enumerate((5, 5, 15)):
+                await worker.tell(number, options=SendOptions(time_to_live=seconds))
+            await asyncio.sleep(60)
+            return handled_in(log), [letter.message for letter in shop.dead_letters]
+
+    assert simulate(scenario, time="latency").value == ([0, 2], [1])
+
+
+def test_stashing_is_refused(run: Run) -> None:
+    class Stasher(Actor[int]):
+        @override
+        def on_receive(self, message: int) -> Any:
+            return stash()
+
+    async def scenario(connect: Connect) -> None:
+        async with ActorSystem("shop", broker=connect()) as shop:
+            ref = await shop.spawn(Stasher, mailbox=RedisMailbox(shop.topics.broker, "inbox"))
+            with pytest.raises(RuntimeError, match="keep the message in the actor's state"):
+                await ref.ask(1)
+
+    run(scenario)
+
+
+async def test_without_a_server_the_actor_does_not_start(caplog: pytest.LogCaptureFixture) -> None:
+    server = RedisModel()
+    server.stop()
+    async with ActorSystem() as system:
+        with pytest.raises(ConnectionError, match="cannot connect to Redis"):
+            await system.spawn(lambda: Worker([]), mailbox=RedisMailbox(server, "inbox"))
+    assert not caplog.records
 
 
 def test_repeats_are_left_out_by_their_ids(run: Run) -> None:

@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING, Any
 
 import killed_worker
 import pytest
-from killed_worker import Worker, numbers
+from killed_worker import Worker, numbers, send
 from redis_servers import RedisServer, VirtualTime
+from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import ActorRef, ActorSystem
+from effactor import Actor, ActorRef, ActorSystem
 from effactor.errors import AskLost
 from effactor.interpreters import (
     RedisBroker,
@@ -26,6 +27,7 @@ from effactor.interpreters import (
     RedisRegistryStore,
     VirtualActorRegistry,
 )
+from effactor.topics import Subscription
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -63,10 +65,10 @@ def until(lines: Iterator[str], last: str) -> list[str]:
     return [line for line in found if line != "ready"]
 
 
-def publish(url: str) -> None:
+def publish(url: str, *some: int) -> None:
     async def main() -> None:
         async with ActorSystem(broker=RedisBroker(url)) as system:
-            for number in (1, 2, 3):
+            for number in some:
                 await system.publish(numbers, number)
 
     asyncio.run(main())
@@ -77,7 +79,7 @@ def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kin
     with worker(server.url, kind, "first") as lines:
         if kind == "group":
             assert until(lines, "ready") == []
-            publish(server.url)
+            publish(server.url, 1, 2, 3)
         first = until(lines, "begins 2")
     with worker(server.url, kind, "second") as lines:
         second = until(lines, "ends 3")
@@ -85,6 +87,26 @@ def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kin
     # The end of the first message may not have reached the server.
     assert first[-1] in second  # with the same id
     assert [line for line in second if line.startswith("ends")][-2:] == ["ends 2", "ends 3"]
+
+
+def test_a_subscriber_without_a_group_misses_what_is_published_while_it_is_dead(
+    server: RedisServer,
+) -> None:
+    with worker(server.url, "topic", "first") as lines:
+        until(lines, "ready")
+    publish(server.url, 1)
+    with worker(server.url, "topic", "second") as lines:
+        before = until(lines, "ready")
+        publish(server.url, 3)
+        assert [line.split()[1] for line in before + until(lines, "ends 3")] == ["3", "3"]
+
+
+async def test_a_tell_to_a_killed_process_is_a_dead_letter(server: RedisServer) -> None:
+    with worker(server.url, "plain", "first") as lines:
+        until(lines, "ready")
+    async with ActorSystem(broker=RedisBroker(server.url, patience=2)) as system:
+        await send(system, "plain", server.url, 1)
+    assert [letter.message for letter in system.dead_letters] == [1]
 
 
 async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
@@ -106,6 +128,79 @@ async def test_a_virtual_actor_of_a_killed_process_starts_elsewhere(server: Redi
         with worker(server.url, "plain", "first") as lines:
             await asyncio.to_thread(until, lines, "ready")
         assert await registry.ask(Worker, "ada", 1) == 1
+
+
+class Gated(Actor[int]):
+    """Handles nothing before it is allowed to."""
+
+    def __init__(self, kind: str) -> None:
+        self.kind = kind
+        self.allowed = asyncio.Event()
+        self.handled: asyncio.Queue[int] = asyncio.Queue()
+
+    @override
+    def subscriptions(self) -> list[Subscription[int]]:
+        group = "workers" if self.kind == "group" else None
+        return [Subscription(numbers, group=group)] if self.kind in {"group", "topic"} else []
+
+    @override
+    async def on_receive(self, message: int) -> None:
+        await self.allowed.wait()
+        self.handled.put_nowait(message)
+
+    async def start_in(self, system: ActorSystem) -> None:
+        broker = system.topics.broker
+        mailbox = RedisMailbox(broker, "box") if self.kind == "mailbox" else None
+        await system.spawn(lambda: self, "worker", mailbox=mailbox)
+        await broker.start()  # until the server knows its subscription
+
+
+KINDS = ["plain", "mailbox", "topic", "group"]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+async def test_what_a_killed_sender_has_sent_is_handled(server: RedisServer, kind: str) -> None:
+    async with ActorSystem("workers", broker=RedisBroker(server.url)) as system:
+        await (actor := Gated(kind)).start_in(system)
+        with worker(server.url, kind, "sender") as lines:
+            await asyncio.to_thread(until, lines, "ready")
+        actor.allowed.set()
+        assert [await actor.handled.get() for _ in range(3)] == [1, 2, 3]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("keeps_data", [True, False])
+def test_a_server_that_restarts_loses_stored_messages_only_with_its_data(
+    tmp_path_factory: pytest.TempPathFactory, kind: str, *, keeps_data: bool
+) -> None:
+    options = "--appendonly", "yes" if keeps_data else "no"
+    server = RedisServer(tmp_path_factory.mktemp("redis"), *options)
+
+    async def main() -> list[int]:
+        time = VirtualTime(server)
+        async with (
+            ActorSystem("workers", broker=RedisBroker(time)) as workers,
+            ActorSystem("web", broker=RedisBroker(time)) as web,
+        ):
+            await (actor := Gated(kind)).start_in(workers)
+            for number in (1, 2):  # the first is in its handler, and the second waits
+                await send(web, kind, "redis://localhost", number)
+                await asyncio.sleep(1)
+            server.stop()
+            await asyncio.sleep(1)
+            server.start()
+            await asyncio.sleep(5)
+            await send(web, kind, "redis://localhost", 3)
+            actor.allowed.set()
+            await asyncio.sleep(5)
+            return [actor.handled.get_nowait() for _ in range(actor.handled.qsize())]
+
+    try:
+        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+            handled = runner.run(main())
+    finally:
+        server.stop()
+    assert handled == ([1, 2, 3] if keeps_data or kind in {"plain", "topic"} else [1, 3])
 
 
 @pytest.mark.parametrize("kind", ["ask", "mailbox"])

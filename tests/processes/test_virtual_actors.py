@@ -76,6 +76,20 @@ def test_when_its_process_has_ended_it_starts_in_another(world: World) -> None:
     assert world.run(scenario) == ((["a"], ["a", "b"]), ["c"], True)
 
 
+def test_a_tell_that_cannot_travel_holds_up_no_other_message(world: World) -> None:
+    async def scenario(_: ActorSystem) -> Any:
+        server = RedisModel()
+        async with AsyncExitStack() as stack:
+            one, other = await _process(stack, server), await _process(stack, server)
+            await one.ask(Cart, "ada", "a")
+            unencodable: Any = print
+            await other.tell(Cart, "ada", unencodable)
+            await other.tell(Cart, "ada", "b")
+            return await other.ask(Cart, "ada", "c")
+
+    assert world.run(scenario) == ["a", "b", "c"]
+
+
 async def _process(stack: AsyncExitStack, server: RedisModel) -> VirtualActorRegistry:
     """Return the registry of a system that stands for a process."""
     broker = RedisBroker(server)

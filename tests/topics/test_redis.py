@@ -18,7 +18,7 @@ from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor import Actor, ActorRef, streams
-from effactor.interpreters import ActorSystem, RedisModel
+from effactor.interpreters import ActorSystem, App, RedisMailbox, RedisModel
 from effactor.topics import Codec, RedisBroker, Subscription, topic
 from effactor_interpreters.brokers.redis.lag import lag
 
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 class Order:
     number: int
 
+
+URL: Any = "redis://ali:sesame@host"
 
 orders = topic("orders", Order)
 billing = Subscription(orders, group="billing", lease=30)
@@ -531,3 +533,21 @@ def test_wrong_credentials_are_named_and_none_are_shown(
     with pytest.raises(ValueError, match=r"must begin with redis://, .* not 'http'"):
         RedisBroker("http://:sesame@localhost")
     assert "sesame" not in " ".join([*shown, str(unread.value), caplog.text])
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        lambda: RedisBroker(b"redis://ali:sesame@host"),
+        lambda: RedisBroker("sesame@host:6379"),
+        lambda: RedisBroker("redis://ali:1234#sesame@host"),
+        lambda: ActorSystem(broker=URL),
+        lambda: App("shop", broker=URL),
+        lambda: RedisMailbox(RedisModel(), URL),
+    ],
+    ids=["bytes", "no scheme", "fragment", "system", "app", "name of a mailbox"],
+)
+def test_a_url_in_the_wrong_place_does_not_show_its_password(mistake: Any) -> None:
+    with pytest.raises((TypeError, ValueError)) as error:
+        mistake()
+    assert "sesame" not in str(error.value)

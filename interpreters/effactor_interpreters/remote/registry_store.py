@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING, final
 
 from typing_extensions import override
@@ -97,9 +98,11 @@ class RedisRegistryStore(RegistryStore):
         """Forget a key, unless another process has the actor by now."""
         self._held.pop(key, None)
         session, name = self._broker.session, self._name
-        deleted = session.send(("when", name, key, self._here), ("HDEL", name, key))
-        if session.presence.is_valid:
-            await asyncio.wait([deleted], timeout=session.patience)
+        session.send(("when", name, key, self._here), ("HDEL", name, key))
+        if session.presence.is_valid:  # else the server cannot be reached now
+            with suppress(TimeoutError):
+                async with asyncio.timeout(session.patience):
+                    await session.call()  # and so the call before
 
     @override
     async def list_all(self) -> list[str]:

@@ -161,7 +161,7 @@ async def asks_between_processes(play: Play) -> None:
     """Each message arrives at most once and in order, and every ask ends."""
     shop = Addressed(play)
     web, _ = await shop.connect("web"), await shop.start()
-    clerk = web.system.target("ask", ActorRef[Order].at("redis://localhost/shop/clerk"))
+    clerk = web.broker.remote(web.system, "redis://localhost/shop/clerk")
     shop.is_calm = False
     for name in "ab":
         shop.send(name, clerk.ref, ("ask", "ask", "ask_stream", "tell", "tell_nowait"))

@@ -12,7 +12,7 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from simulation.runtime import redis, stream_agents, topics
+from simulation.runtime import cluster, redis, remote, stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
 
@@ -20,10 +20,10 @@ from effactor.interpreters import Simulation, replay, simulate
 
 TIMES = int(os.environ.get("EFFACTOR_SCHEDULES", "1"))
 SCHEDULES = 2400 * TIMES // len(SCENARIOS)
-MORE = {
-    scenario: 1000 * TIMES // len(module.SCENARIOS) + 1
-    for module in (topics, stream_agents, redis)
-    for scenario in module.SCENARIOS
+MORE: dict[Scenario, int] = {
+    scenario: 1000 * TIMES // len(group) + 1
+    for group in (topics.SCENARIOS, stream_agents.SCENARIOS, redis.SCENARIOS + remote.SCENARIOS)
+    for scenario in group
 }
 
 MET: dict[str, tuple[str, ...]] = {
@@ -94,8 +94,11 @@ MET: dict[str, tuple[str, ...]] = {
     ),
     "joins_of_topics": ("inner join", "left join", "outer join"),
     "events_on_their_way": ("group_by", "through", "Boom"),
-    "processes_in_trouble": ("handled again", "a start without an answer", *redis.STRIKES),
+    "processes_in_trouble": ("handled again", "a start without an answer", *cluster.STRIKES),
     "processes_in_calm": ("lost command", "lost reply"),
+    "asks_between_processes": ("AskLost", "ActorStopped", "AskTimeout", *remote.ALL_STRIKES),
+    "mailboxes_of_processes": ("handled again", "AskLost", "MailboxFull", *remote.ALL_STRIKES),
+    "virtual_actors_of_processes": ("started elsewhere", "AskLost", *remote.ALL_STRIKES),
 }
 
 

@@ -122,11 +122,9 @@ class Session:
 
     def send(
         self, *commands: tuple[Any, ...], once: bool = False, read: Callable[[Any], Any] = list
-    ) -> asyncio.Future[Any]:
-        """Do as `call` does, for a caller that needs no result. A refusal is logged."""
-        result = self.call(*commands, once=once, read=read)
-        result.add_done_callback(self._log_failure)
-        return result
+    ) -> None:
+        """Do as `call` does, without waiting for the reply. An error of the server is logged."""
+        self.call(*commands, once=once, read=read).add_done_callback(self._log_failure)
 
     def _log_failure(self, result: asyncio.Future[Any]) -> None:
         if not result.cancelled() and isinstance(error := result.exception(), CommandFailed):

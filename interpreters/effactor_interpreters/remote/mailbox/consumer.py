@@ -17,12 +17,15 @@ from effactor_interpreters.runtime.messages.replies import handler_failed
 from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
 
 if TYPE_CHECKING:
-    from asyncio import Future
+    from asyncio import Future, TimerHandle
     from collections.abc import Callable
 
     from effactor.topics.broker import Batch
+    from effactor.topics.subscription import Subscription
     from effactor_interpreters.brokers.redis.broker import RedisBroker
     from effactor_interpreters.remote.pending import Request
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 
 @final
@@ -30,12 +33,18 @@ class MailboxConsumer(GroupConsumer):
     """A member of the mailbox's group. It keeps the lease as long as a handler runs."""
 
     def __init__(
-        self, *group: Any, broker: RedisBroker, take_ask: Callable[[str], Request | None]
+        self,
+        subscriptions: Subscriptions,
+        subscription: Subscription[Any],
+        cell: Cell,
+        broker: RedisBroker,
+        take_ask: Callable[[str], Request | None],
     ) -> None:
         """Join the group; *take_ask* returns the ask of a number if it was sent to this actor."""
-        super().__init__(*group, broker=broker)
+        super().__init__(subscriptions, subscription, cell, broker)
         self._hosted = broker.actors.hosted
         self._take_ask = take_ask
+        self._renewal: TimerHandle  # of the lease, while a handler runs
 
     @override
     async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
@@ -63,16 +72,15 @@ class MailboxConsumer(GroupConsumer):
         outcome = _Outcome(envelope, reply, is_local=request is not None)
 
         def renew() -> None:
-            nonlocal timer
             if self._member.acknowledge(batch, number):
-                timer = system.loop.call_later(self._subscription.lease / 4, renew)
+                self._renewal = system.loop.call_later(self._subscription.lease / 4, renew)
 
-        timer = system.loop.call_later(self._subscription.lease / 4, renew)
+        self._renewal = system.loop.call_later(self._subscription.lease / 4, renew)
         try:
             system.world.deliver(cell, item_of(envelope, outcome))
             await outcome.ended
         finally:
-            timer.cancel()
+            self._renewal.cancel()
 
 
 @final

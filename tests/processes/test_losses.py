@@ -1,0 +1,194 @@
+"""Requests and replies that are lost on their way: every ask ends, and no actor stays blocked."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from redis_servers import RedisServer, VirtualTime
+from worlds import ImpatientLoop
+
+from effactor import Actor, ActorRef, handler
+from effactor.errors import AskLost
+from effactor.interpreters import (
+    ActorSystem,
+    RedisBroker,
+    RedisModel,
+    RedisRegistryStore,
+    VirtualActorRegistry,
+)
+
+if TYPE_CHECKING:
+    from worlds import World
+
+CLERK: ActorRef[Any] = ActorRef.at("redis://localhost/shop/clerk")
+
+
+class Clerk(Actor[int | str]):
+    def __init__(self) -> None:
+        self.count = 0
+
+    @handler
+    async def wait(self, message: int) -> int:
+        self.count += 1
+        await asyncio.sleep(message)
+        return self.count
+
+    @handler
+    async def spell(self, message: str) -> AsyncIterator[str]:
+        for letter in message:
+            await asyncio.sleep(1)
+            yield letter
+
+
+class Network:
+    """The way of one process to the server."""
+
+    def __init__(self, server: RedisModel) -> None:
+        self.server = self._reached = server
+        self._clients: list[Any] = []
+
+    def new_client(self) -> Any:
+        self._clients.append(self._reached.new_client())
+        return self._clients[-1]
+
+    async def cut(self, seconds: float) -> None:
+        self._reached = RedisModel()
+        self._reached.stop()
+        for client in self._clients:
+            client.lose()
+        await asyncio.sleep(seconds)
+        self._reached = self.server
+
+
+@asynccontextmanager
+async def process(name: str, server: Any) -> AsyncGenerator[ActorSystem]:
+    async with ActorSystem(name, broker=RedisBroker(server)) as system:
+        await system.spawn(Clerk, "clerk")
+        yield system
+
+
+def test_an_ask_is_lost_if_the_server_has_forgotten_it(world: World) -> None:
+    async def scenario(_: ActorSystem) -> int:
+        server = RedisModel()
+        async with process("shop", shop := Network(server)), process("web", server) as web:
+            await web.ask(CLERK, 0)
+            outage = asyncio.ensure_future(shop.cut(1))
+            await asyncio.sleep(0.1)
+            asked = asyncio.ensure_future(web.ask(CLERK, 0))
+            await asyncio.sleep(0.1)
+            server.stop(forgets=True)
+            server.start()  # both processes are back before they check their asks
+            with pytest.raises(AskLost):
+                await asked
+            await outage
+            return int(await web.ask(CLERK, 0))
+
+    assert world.run(scenario) == 2
+
+
+def test_an_ask_is_not_repeated_if_the_server_has_forgotten_that_it_was_sent(world: World) -> None:
+    async def scenario(_: ActorSystem) -> tuple[int, int]:
+        server = RedisModel()
+        async with process("shop", server), process("web", server) as web:
+            await web.ask(CLERK, 0)
+            await asyncio.sleep(1)
+            server.lose_next(done=True)
+            asked = asyncio.ensure_future(web.ask(CLERK, 1))
+            await asyncio.sleep(0.01)
+            server.stop(forgets=True)
+            server.start()
+            return int(await asked), int(await web.ask(CLERK, 0))
+
+    assert world.run(scenario) == (2, 3)
+
+
+def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World) -> None:
+    async def scenario(_: ActorSystem) -> Any:
+        server = RedisModel()
+        async with process("shop", server), process("web", server) as web:
+            await web.ask(CLERK, 0)
+            server.stop()
+            await asyncio.sleep(1)
+            told = asyncio.ensure_future(web.tell(CLERK, 0))
+            with pytest.raises(AskLost):
+                await web.ask(CLERK, "abc")
+            server.start()
+            await told
+            return await web.ask(CLERK, 0), list(web.dead_letters)
+
+    assert world.run(scenario) == (3, [])
+
+
+def test_a_stream_with_a_lost_item_fails(world: World) -> None:
+    async def scenario(_: ActorSystem) -> list[str]:
+        server, letters = RedisModel(), list[str]()
+        async with process("shop", server), process("web", web_network := Network(server)) as web:
+            items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
+            letters.append(await anext(items))
+            await asyncio.sleep(0.1)
+            await web_network.cut(1.5)  # the next item waits at the server
+            server.stop(forgets=True)
+            server.start()
+            with pytest.raises(AskLost):
+                letters.append(await anext(items))
+        return letters
+
+    assert world.run(scenario) == ["a"]
+
+
+def test_a_stream_whose_consumer_is_dead_does_not_block_its_actor(world: World) -> None:
+    async def scenario(_: ActorSystem) -> None:
+        server = RedisModel()
+        async with process("shop", server) as shop, process("web", away := Network(server)) as web:
+            items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
+            await anext(items)
+            outage = asyncio.ensure_future(away.cut(60))
+            assert await shop.ask(CLERK, 0, timeout=20) == 1
+            await outage
+
+    world.run(scenario)
+
+
+def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> None:
+    async def scenario(_: ActorSystem) -> None:
+        server = RedisModel()
+        async with process("shop", away := Network(server)) as a, process("shop", server) as b:
+            one, other = (VirtualActorRegistry(each, RedisRegistryStore()) for each in (a, b))
+            assert [await each.ask(Clerk, "ada", 0) for each in (one, other)] == [1, 2]
+            outage = asyncio.ensure_future(away.cut(60))
+            await asyncio.sleep(10.1)
+            assert not one.is_active(Clerk, "ada")
+            assert await other.ask(Clerk, "ada", 0) == 1
+            with pytest.raises(ConnectionError, match="cannot reach Redis"):
+                await one.ask(Clerk, "ada", 0)
+            await outage
+
+    world.run(scenario)
+
+
+def test_an_ask_whose_reply_a_full_server_refuses_is_lost(
+    tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
+) -> None:
+    server = RedisServer(tmp_path_factory.mktemp("redis"))
+
+    async def main() -> None:
+        time = VirtualTime(server)
+        async with process("shop", time), process("web", time) as web:
+            asked = asyncio.ensure_future(web.ask(CLERK, 1))
+            await asyncio.sleep(0.5)
+            server.do("CONFIG", "SET", "maxmemory", 1)
+            await asyncio.sleep(1)
+            server.do("CONFIG", "SET", "maxmemory", 0)
+            with pytest.raises(AskLost):
+                await asked
+
+    try:
+        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+            runner.run(main())
+    finally:
+        server.stop()
+    assert "maxmemory" in caplog.text
