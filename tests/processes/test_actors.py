@@ -26,6 +26,7 @@ from effactor.errors import (
     ActorNotFound,
     ActorStopped,
     AskCancelled,
+    AskFailed,
     AskLost,
     AskTimeout,
     HandlerFailed,
@@ -328,11 +329,13 @@ ERRORS = [
     UnicodeDecodeError("utf-8", b"\xff", 0, 1, "invalid start byte"),
     FileNotFoundError(2, "No such file", "/nope"),
     SyntaxError("invalid syntax", ("f", 1, 3, "a b")),
+    AskTimeout("/shop/another", "a message of the handler", 1),
+    AskFailed(),
     ValueError("a file name that is no text: \udcff"),
 ]
 
 
-def test_built_in_errors_come_back_as_they_were_raised(run: Run) -> None:
+def test_errors_of_python_and_effactor_come_back_as_they_were_raised(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with (
             ActorSystem("shop", broker=connect()) as shop,

@@ -11,8 +11,14 @@ import pytest
 from typing_extensions import override
 
 from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_tell, stash
-from effactor.errors import AskLost, MailboxFull, Unencodable
-from effactor.interpreters import RedisMailbox, RedisModel, SkipRepeats, simulate
+from effactor.errors import AskLost, Deadlock, MailboxFull, Unencodable
+from effactor.interpreters import (
+    RedisMailbox,
+    RedisModel,
+    SkipRepeats,
+    VirtualActorRegistry,
+    simulate,
+)
 from effactor.mailboxes import MemoryMailbox
 
 if TYPE_CHECKING:
@@ -284,6 +290,64 @@ def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> 
             return handled_in(log), [letter.message for letter in shop.dead_letters]
 
     assert simulate(scenario, time="latency").value == ([0, 2], [1])
+
+
+@pytest.mark.parametrize("maxlen", [1, 3])
+def test_an_actor_that_waits_for_room_in_its_own_mailbox_is_a_deadlock(
+    run: Run, maxlen: int
+) -> None:
+    class Echo(Actor[int]):
+        @override
+        async def on_receive(self, message: int) -> None:
+            if message == 0:
+                await asyncio.sleep(0.01)
+            elif message == 3:
+                await self.context.self_ref.tell(4)
+
+    async def scenario(connect: Connect) -> Any:
+        async with ActorSystem("shop", broker=connect()) as shop:
+            echo = await shop.spawn(Echo, mailbox=RedisMailbox(shop.topics.broker, "inbox", maxlen))
+            asks = [echo.ask_nowait(number) for number in range(4)]
+            return (await asyncio.gather(*asks, return_exceptions=True))[-1]
+
+    # With 3, the handled messages make room when they are acknowledged.
+    assert isinstance(run(scenario), Deadlock) == (maxlen == 1)
+
+
+@pytest.mark.parametrize("kind", ["memory", "redis"])
+def test_a_tell_whose_sender_stops_waiting_for_room_is_withdrawn(run: Run, kind: str) -> None:
+    async def scenario(connect: Connect) -> Any:
+        async with (
+            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("web", broker=connect()) as web,
+        ):
+            log: list[Any] = []
+            box = RedisMailbox(shop.topics.broker, "a", 2) if kind == "redis" else MemoryMailbox(1)
+            await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
+            worker = await web.get_actor(WORKER)
+            for number in (0, 1):
+                await worker.tell(number)
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(worker.tell(2), 1)
+            await asyncio.sleep(60)
+            return handled_in(log)
+
+    assert run(scenario) == [0, 1]
+
+
+def test_a_virtual_actor_is_refused(run: Run) -> None:
+    class Cart(Actor[int]):
+        @override
+        def on_receive(self, message: int) -> None:
+            pass
+
+    async def scenario(connect: Connect) -> None:
+        async with ActorSystem("shop", broker=connect()) as shop:
+            box = RedisMailbox(shop.topics.broker, "inbox")
+            with pytest.raises(ValueError, match="all ids would share its messages"):
+                await VirtualActorRegistry(shop).tell(Cart, "ada", 1, mailbox=box)
+
+    run(scenario)
 
 
 def test_stashing_is_refused(run: Run) -> None:

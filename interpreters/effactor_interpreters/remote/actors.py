@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from functools import cache, partial
+from functools import lru_cache, partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
@@ -145,7 +145,8 @@ class RemoteActors:
         """
         message, reply, path = envelope.message, envelope.reply, envelope.cell.full_path
         try:
-            if self._session.unsent > MOST_UNSENT:
+            unsent = self._session.unsent + sum(len(way.waiting) for way in self._ways.values())
+            if unsent > MOST_UNSENT:
                 raise MailboxFull(path, message, MOST_UNSENT)
             name, data = write(message, self._codec)
             options = write_options(envelope.options, self._codec)
@@ -295,7 +296,7 @@ def _told(envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
         envelope.room.set_result(None)
 
 
-@cache
+@lru_cache(maxsize=_MOST_CELLS)
 def _parts(path: str) -> RemoteAddress:
     address = remote_address(path)
     assert address is not None

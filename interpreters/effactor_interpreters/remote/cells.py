@@ -14,7 +14,13 @@ from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.kernel.coroutines import known_as
 from effactor_interpreters.runtime.kernel.states import SUSPENDED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.replies import ROOM_OF, RoomWait, new_reply, outcome
+from effactor_interpreters.runtime.messages.replies import (
+    ROOM_OF,
+    RoomWait,
+    new_reply,
+    outcome,
+    when_settled,
+)
 
 if TYPE_CHECKING:
     from effactor.actors.messages.envelope import SendOptions
@@ -76,6 +82,7 @@ class RemoteCell(Cell):
         envelope = tell_in_envelope(self, message, options, "tell")
         if envelope.under_way is not None:
             envelope.room = new_reply(self, ROOM_OF, fiber, RoomWait)
+            when_settled(envelope.room, envelope.under_way.cancel)  # if the sender leaves first
         return envelope.room
 
     @override

@@ -94,10 +94,13 @@ def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
         raise Undecodable(*encoded, f"{error.reason}; {hint}") from None
 
 
-def write_error(error: BaseException, codec: Codec) -> bytes:
-    """Encode an error: its types, its arguments and attributes, and its traceback."""
+def write_error(message: Any, error: BaseException, codec: Codec) -> bytes:
+    """Encode the error of a message: its types, its arguments and attributes, and its traceback."""
     text = _valid("".join(traceback.format_exception(error)))
-    return encode([_described(error, codec), text])
+    try:
+        return encode([_described(message, error, codec), text])
+    except Exception:  # the class of the error is the user's, and may do anything
+        return encode([_described(message, RuntimeError(error_text(error)), codec), text])
 
 
 def read_error(message: Any, data: bytes, where: str, codec: Codec) -> BaseException:
@@ -109,24 +112,27 @@ def read_error(message: Any, data: bytes, where: str, codec: Codec) -> BaseExcep
     """
     described, text = decode(data)
     error = _rebuilt(message, described, codec)
-    error.add_note(f"in {where}, another process:\n{text}".rstrip())
+    # Not with `add_note`, which a frozen dataclass refuses.
+    vars(error)["__notes__"] = [f"in {where}, another process:\n{text}".rstrip()]
     return error
 
 
-def _described(error: BaseException, codec: Codec, depth: int = 0) -> dict[str, Any]:
+def _described(message: Any, error: BaseException, codec: Codec, depth: int = 0) -> dict[str, Any]:
     def part(value: Any) -> Any:
         if isinstance(value, BaseException) and depth < _DEEPEST:
-            return _described(value, codec, depth + 1)
-        return _write_part(value, codec)
+            return _described(message, value, codec, depth + 1)
+        # The sender has the message, and need not be able to decode it.
+        return (
+            None if value is message and isinstance(error, AskFailed) else _write_part(value, codec)
+        )
 
-    args, members = error.args, list[Any]()
-    if isinstance(error, AskFailed):
-        args = args[0], *args[2:]  # without the message, because the sender of the ask has it
-    elif isinstance(error, OSError):
-        args = tuple(OSError.__reduce__(error)[1])  # with the names of the files
-    elif isinstance(error, BaseExceptionGroup):
-        group: Any = error  # pyright: ignore[reportUnknownVariableType]
-        args, members = args[:1], [_described(each, codec, depth) for each in group.exceptions]
+    # With the names of the files, which an OSError leaves out of its arguments.
+    args = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
+    members: list[Any] = []
+    if issubclass(class_of(error), BaseExceptionGroup):
+        group: Any = error
+        args = error.args[:1]
+        members = [_described(message, each, codec, depth) for each in group.exceptions]
     return {
         "types": [_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)],
         "args": [part(each) for each in args],
@@ -141,7 +147,7 @@ def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception
     def part(written: Any) -> Any:
         if type(written) is list:
             return _read_part(written, codec)  # pyright: ignore[reportUnknownArgumentType]
-        return _rebuilt(message, written, codec)
+        return message if written is None else _rebuilt(message, written, codec)
 
     known = {_name(kind): kind for kind in declared(class_of(message)).failures}
     args = [part(each) for each in described["args"]]
@@ -154,8 +160,6 @@ def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception
         kind: Any = known.get(name) or getattr(home, short, None)
         if not isinstance(kind, type) or not issubclass(kind, Exception):
             continue
-        if issubclass(kind, AskFailed):
-            args, attributes = [args[0], message, *args[1:]], attributes | {"message": message}
         for each in (args, [described["text"]]):
             with suppress(TypeError, ValueError):  # some built-in errors check their arguments
                 return _made(kind, each, attributes)

@@ -144,10 +144,11 @@ def _tell(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
         reply.finish("end")
     else:
         room.add_done_callback(partial(_confirm, reply))
+        reply.add_done_callback(lambda _: room.cancel())  # if the sender leaves first
 
 
 def _confirm(reply: RemoteReply, room: Future[None]) -> None:
-    error = room.exception()
+    error = None if room.cancelled() else room.exception()
     if error is None:
         reply.finish("end")
     else:

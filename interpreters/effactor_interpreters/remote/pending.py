@@ -12,7 +12,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.errors import AskLost, Failed, Undecodable
+from effactor.errors import AskLost, Failed
 from effactor_interpreters.brokers.redis.json import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
 from effactor_interpreters.runtime.messages.replies import Callback, handler_failed
@@ -114,7 +114,7 @@ class PendingRequests:
     def _take(self, request: Request, kind: bytes, data: bytes) -> None:
         try:
             value = self._read(request, kind, data)
-        except Undecodable as error:
+        except Exception as error:
             handler_failed(request.reply, error)
             return
         if kind == b"item":

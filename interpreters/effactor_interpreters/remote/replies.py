@@ -76,7 +76,7 @@ class RemoteReply:
 
     def set_exception(self, error: BaseException) -> None:
         """Send the reason why there is no reply."""
-        self.finish("refused", write_error(error, self._codec))
+        self.finish("refused", write_error(self.message, error, self._codec))
 
     def handler_failed(self, error: BaseException) -> None:
         """Send what the handler raised."""
@@ -88,7 +88,7 @@ class RemoteReply:
             else:
                 self.finish("failure", data)
                 return
-        self.finish("raised", write_error(error, self._codec))
+        self.finish("raised", write_error(self.message, error, self._codec))
 
     def leave(self) -> bool:
         """Note that the sender has stopped waiting. A handler that has started continues."""

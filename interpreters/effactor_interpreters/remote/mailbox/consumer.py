@@ -14,7 +14,7 @@ from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 from effactor_interpreters.runtime.messages.replies import handler_failed
-from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
+from effactor_interpreters.runtime.topics.group_consumer import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
     from asyncio import Future, TimerHandle
@@ -75,7 +75,9 @@ class MailboxConsumer(GroupConsumer):
             if self._member.acknowledge(batch, number):
                 self._renewal = system.loop.call_later(self._subscription.lease / 4, renew)
 
-        self._renewal = system.loop.call_later(self._subscription.lease / 4, renew)
+        # Soon if messages before this one are not acknowledged yet: they take up room.
+        first = QUICK if number else self._subscription.lease / 4
+        self._renewal = system.loop.call_later(first, renew)
         try:
             system.world.deliver(cell, item_of(envelope, outcome))
             await outcome.ended

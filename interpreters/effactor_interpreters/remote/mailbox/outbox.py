@@ -10,7 +10,10 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.errors import MailboxFull, MessageDropped
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.asking.deadlocks import find_cycle
 from effactor_interpreters.runtime.kernel.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.messages.replies import ROOM_OF
 
 if TYPE_CHECKING:
     from effactor.topics.topic import Topic
@@ -22,6 +25,10 @@ _PAUSE: Final = 0.1
 """Seconds until a message that has found no room is sent again."""
 
 _AT_ONCE: Final = 100
+
+_SURE: Final = 10
+"""After so many refusals in a row, the mailbox is full, and not only behind with its
+acknowledgements."""
 
 
 class _Unsent(NamedTuple):
@@ -49,6 +56,7 @@ class Outbox:
         self._capacity = mailbox.capacity or maxsize
         self._name = broker.actors.pending.number()
         self._count = 0
+        self._refusals = 0  # calls in a row that have stored nothing
         self._call: asyncio.Future[Any] | None = None
         self._pause: asyncio.TimerHandle | None = None
         self.is_closed: bool = False
@@ -97,6 +105,7 @@ class Outbox:
             elif not self._settle(each, call.result()[number]):
                 blocked.append(each)
         self.unsent.extendleft(reversed(blocked))
+        self._refusals = self._refusals + 1 if len(blocked) == count else 0
         if blocked:
             self._pause = asyncio.get_running_loop().call_later(_PAUSE, self._send)
         elif self.unsent:
@@ -129,4 +138,11 @@ class Outbox:
         if self.is_closed:
             raise stopped_error(cell, message)
         sender = envelope.room if envelope.reply is None else envelope.reply
-        return sender is None or not sender.done()
+        if sender is not None and sender.done():
+            return False
+        asker = envelope.sender_cell
+        if self._refusals > _SURE and isinstance(asker, Cell) and sender and asker.link() is sender:
+            deadlock = find_cycle(asker, cell, ROOM_OF)
+            if deadlock is not None:
+                raise deadlock
+        return True

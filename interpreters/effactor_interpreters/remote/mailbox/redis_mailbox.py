@@ -28,7 +28,7 @@ class RedisMailbox(Mailbox):
 
     A message is stored when `await ref.tell(...)` has returned. `tell_nowait` does not wait for the
     server: if the server refuses the message, it becomes a dead letter. A stored message is handled
-    even if its sender has stopped waiting. The actor cannot stash messages.
+    even if its sender has stopped waiting. The actor cannot stash messages, or be a virtual actor.
 
     Args:
         pool: A `redis.asyncio.ConnectionPool`, the URL of the server, or a `RedisBroker`.

@@ -24,7 +24,7 @@ _LONGEST_PAUSE: Final = 10.0
 _FULL_PAUSE: Final = 0.1
 """Seconds until a message is sent again to an actor whose mailbox was full."""
 
-_QUICK: Final = 0.05
+QUICK: Final = 0.05
 """Seconds after which what has been handled is acknowledged, before the end of a batch. So a
 handler may begin that much later than its lease at the broker."""
 
@@ -45,7 +45,7 @@ class GroupConsumer:
         self._cell = cell
         self._is_over = False
         self._idle: list[asyncio.Future[None]] = []
-        at_broker = replace(subscription, lease=subscription.lease + _QUICK)
+        at_broker = replace(subscription, lease=subscription.lease + QUICK)
         self._member = subscriptions.join(at_broker, self._wake, broker)
         what = f"{subscription.group} of {cell.full_path}"
         loop = cell.system.loop
@@ -111,7 +111,7 @@ class GroupConsumer:
             if self._is_over:
                 break
             now = clock()
-            if now - acknowledged > _QUICK:
+            if now - acknowledged > QUICK:
                 acknowledged = now
                 if not self._member.acknowledge(batch, handled):
                     return

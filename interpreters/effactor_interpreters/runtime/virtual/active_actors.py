@@ -12,6 +12,8 @@ from effactor.actors.virtual.ids import VirtualId, name_of
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
+from effactor_interpreters.runtime.lifecycle.termination import close, stopped
+from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.virtual.activation import Activation
 
 if TYPE_CHECKING:
@@ -92,6 +94,14 @@ class Activations:
         cell: Any = self._context.copy().run(create, None, activation.kind, name, how)
         assert isinstance(cell, ConfiguredCell)
         configuration = cell.configuration_made
+        if inbox_at_server(cell) is not None:
+            close(cell, "cannot use its mailbox")
+            stopped(cell)
+            msg = (
+                f"{activation.name} cannot have the mailbox {configuration.props.mailbox!r}, "
+                "because all ids would share its messages; use a MemoryMailbox"
+            )
+            raise ValueError(msg)
         if configuration.inbox is None:
             # Messages must be in one place, even in a world where they would be under way.
             configuration.inbox = FifoInbox(None, "block")
