@@ -293,9 +293,7 @@ def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> 
 
 
 @pytest.mark.parametrize("maxlen", [1, 3])
-def test_an_actor_that_waits_for_room_in_its_own_mailbox_is_a_deadlock(
-    run: Run, maxlen: int
-) -> None:
+def test_to_wait_for_room_in_the_own_mailbox_is_a_deadlock(run: Run, maxlen: int) -> None:
     class Echo(Actor[int]):
         @override
         async def on_receive(self, message: int) -> None:

@@ -122,9 +122,8 @@ def _described(message: Any, error: BaseException, codec: Codec, depth: int = 0)
         if isinstance(value, BaseException) and depth < _DEEPEST:
             return _described(message, value, codec, depth + 1)
         # The sender has the message, and need not be able to decode it.
-        return (
-            None if value is message and isinstance(error, AskFailed) else _write_part(value, codec)
-        )
+        is_known = value is message and isinstance(error, AskFailed)
+        return None if is_known else _write_part(value, codec)
 
     # With the names of the files, which an OSError leaves out of its arguments.
     args = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
@@ -171,6 +170,8 @@ def _made(kind: type[Exception], args: list[Any], attributes: dict[str, Any]) ->
     error = kind.__new__(kind, *args)
     built_in = next(base for base in kind.__mro__ if base.__module__ == "builtins")
     built_in.__init__(error, *args)  # type: ignore[misc] # of a class, not an instance
+    if kind is not built_in:
+        object.__setattr__(error, "args", tuple(args))  # all, whatever the base has made of them
     vars(error).update(attributes)
     return error
 

@@ -143,6 +143,8 @@ class GroupAtServer:
     def end(self) -> None:
         """Ask nothing more: no system here uses the server."""
         self._members.clear()
+        if self._task is not None:
+            self._task.cancel()  # its next call would connect again
         if self._timer is not None:
             self._timer.cancel()
 
