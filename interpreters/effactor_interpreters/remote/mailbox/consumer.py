@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
@@ -10,6 +11,7 @@ from effactor.actors.messages.envelope import SendOptions
 from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
 from effactor.traces.quoting import quoted
 from effactor_interpreters.brokers.redis.json import decode
+from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
@@ -17,7 +19,7 @@ from effactor_interpreters.runtime.messages.replies import handler_failed
 from effactor_interpreters.runtime.topics.group_consumer import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
-    from asyncio import Future, TimerHandle
+    from asyncio import Future
     from collections.abc import Callable
 
     from effactor.topics.broker import Batch
@@ -44,7 +46,6 @@ class MailboxConsumer(GroupConsumer):
         super().__init__(subscriptions, subscription, cell, broker)
         self._hosted = broker.actors.hosted
         self._take_ask = take_ask
-        self._renewal: TimerHandle  # of the lease, while a handler runs
 
     @override
     async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
@@ -70,19 +71,19 @@ class MailboxConsumer(GroupConsumer):
                 envelope.sent -= system.world.now().timestamp() - sent
         envelope.come_as(batch.id_of(number), batch.lease)
         outcome = _Outcome(envelope, reply, is_local=request is not None)
+        system.world.deliver(cell, item_of(envelope, outcome))
+        run_inline(cell)
+        if not outcome.done():
+            await self._keep_lease(outcome.ended, batch, number)
+        await outcome.ended
 
-        def renew() -> None:
-            if self._member.acknowledge(batch, number):
-                self._renewal = system.loop.call_later(self._subscription.lease / 4, renew)
-
+    async def _keep_lease(self, ended: Future[None], batch: Batch, number: int) -> None:
+        """Renew the lease until the message has ended, or the lease is lost."""
+        pause = self._subscription.lease / 4
         # Soon if messages before this one are not acknowledged yet: they take up room.
-        first = QUICK if number else self._subscription.lease / 4
-        self._renewal = system.loop.call_later(first, renew)
-        try:
-            system.world.deliver(cell, item_of(envelope, outcome))
-            await outcome.ended
-        finally:
-            self._renewal.cancel()
+        await asyncio.wait([ended], timeout=QUICK if number else pause)
+        while not ended.done() and self._member.acknowledge(batch, number):
+            await asyncio.wait([ended], timeout=pause)
 
 
 @final
