@@ -105,7 +105,7 @@ class ConsumerGroup(Generic[M]):
         return sum(p.holder == member and p.until > now for p in self._partitions)
 
     def take(
-        self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False
+        self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False, least: int = 0
     ) -> Assigned | None:
         """Find the next messages for a member.
 
@@ -114,6 +114,7 @@ class ConsumerGroup(Generic[M]):
             ends: How many messages each partition has had so far.
             now: The time.
             ahead: Whether it may be messages behind those that the member has not handled yet.
+            least: The least number for a new lease.
 
         Returns:
             The messages; None if there are none that this member may have now.
@@ -142,7 +143,7 @@ class ConsumerGroup(Generic[M]):
             self._turn = number + 1
             partition.holder, partition.is_busy, partition.left_since = member, True, None
             partition.until = now + lease
-            partition.lease += 1
+            partition.lease = max(partition.lease + 1, least)
             partition.tries += 1
             first, tries = partition.next, partition.tries - 1
             # What a member has left comes one by one: a message that takes too long, or stops who
@@ -218,7 +219,8 @@ class ConsumerGroup(Generic[M]):
         for number, partition in enumerate(self._partitions):
             if partition.holder == member and partition.is_busy:
                 lease, end = had.get(number, (None, 0))
-                partition.is_busy = partition.lease == lease
+                # It has more than is known here if a server has lost its last writes.
+                partition.is_busy = partition.lease == lease and end <= partition.taken
                 partition.taken = end if partition.is_busy else partition.next
 
     def dump(self) -> dict[str, Any]:

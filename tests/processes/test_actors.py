@@ -30,6 +30,7 @@ from effactor.errors import (
     AskLost,
     AskTimeout,
     HandlerFailed,
+    Undecodable,
     Unencodable,
     Unhandled,
 )
@@ -331,6 +332,7 @@ ERRORS = [
     SyntaxError("invalid syntax", ("f", 1, 3, "a b")),
     AskTimeout("/shop/another", "a message of the handler", 1),
     AskFailed(),
+    Undecodable("a:Type", b"{}", "it is not known"),
     ValueError("a file name that is no text: \udcff"),
 ]
 

@@ -12,7 +12,7 @@ from redis_servers import RedisServer, VirtualTime
 from worlds import ImpatientLoop
 
 from effactor import Actor, ActorRef, handler
-from effactor.errors import AskLost
+from effactor.errors import ActorStopped, AskLost
 from effactor.interpreters import (
     ActorSystem,
     RedisBroker,
@@ -121,6 +121,23 @@ def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World) -> None:
             return await web.ask(CLERK, 0), list(web.dead_letters)
 
     assert world.run(scenario) == (3, [])
+
+
+def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World) -> None:
+    async def scenario(_: ActorSystem) -> Any:
+        server = RedisModel()
+        async with process("shop", server) as shop, process("web", server) as web:
+            await web.ask(CLERK, 0)
+            brokers: Any = shop.topics.broker, web.topics.broker
+            inbox, session = brokers[0].session.inbox, brokers[1].session
+            clerk = await web.get_actor(CLERK.path)
+            session.send(("DEL", inbox.key))  # it expires, and is there again a moment later
+            first = clerk.ask_nowait(0)
+            session.send(inbox.begin())
+            return await asyncio.gather(first, clerk.ask_nowait(0), return_exceptions=True)
+
+    first, second = world.run(scenario)
+    assert (type(first), second) == (ActorStopped, 2)
 
 
 def test_a_stream_with_a_lost_item_fails(world: World) -> None:

@@ -6,6 +6,7 @@ import asyncio
 import copy
 from typing import TYPE_CHECKING, Any
 
+import pytest
 from worlds import ImpatientLoop
 
 from effactor.interpreters import RedisModel
@@ -29,10 +30,10 @@ class Reader:
     def join(self) -> None:
         self.member = self.broker.join(self.subscription, self.woken.set)
 
-    async def take(self) -> Any:
+    async def take(self, *, ahead: bool = False) -> Any:
         """Wait for the next messages: seconds are virtual, and few."""
         async with asyncio.timeout(5):
-            while (batch := self.member.take()) is None:
+            while (batch := self.member.take(ahead=ahead)) is None:
                 await self.woken.wait()
                 self.woken.clear()
             return batch
@@ -63,6 +64,36 @@ def test_a_member_is_woken_after_a_crash_that_lost_the_servers_last_second() -> 
         assert await waiting
 
     run(main())
+
+
+@pytest.mark.parametrize("loses", ["everything", "its last second"])
+def test_old_acknowledgements_do_not_count_at_a_server_that_has_lost_data(loses: str) -> None:
+    async def main() -> list[bytes]:
+        model = RedisModel()
+        reader = Reader(model)
+        await reader.publish(1)
+        first = await reader.take()
+        on_disk = copy.deepcopy(model._keys)  # pyright: ignore[reportPrivateUsage]
+        await reader.publish(2)
+        second = await reader.take(ahead=True)
+        model.stop(forgets=True)
+        if loses == "its last second":
+            model._keys = on_disk  # pyright: ignore[reportPrivateUsage]
+        model.start()
+        await reader.publish(3)
+        batch = await reader.take()
+        for old in (first, second):
+            reader.member.acknowledge(old, 1)
+        await reader.publish(4)
+        taken: list[bytes] = []
+        while True:
+            taken += (message.data for message, _ in batch.messages)
+            if b"4" in taken:
+                return taken[-2:]
+            reader.member.acknowledge(batch, len(batch.messages))
+            batch = await reader.take()
+
+    assert run(main()) == [b"3", b"4"]
 
 
 def test_a_member_is_woken_after_the_server_has_forgotten_its_process() -> None:

@@ -58,7 +58,15 @@ class _Way:
         self.process = process
         self.waiting: list[_Sending] = []
         self.since: float | None = None  # when it was first looked for the process
+        self.accepted = 0  # the place of the last message that the server may have taken
         self.pause: asyncio.TimerHandle | None = None  # until it is looked for again
+
+    def note_result(self, sending: _Sending, results: list[Any]) -> bool:
+        """Return False if a message has not found the process. Without a result, it may have."""
+        if results == [None]:
+            return False
+        self.accepted = sending.place
+        return True
 
 
 @final
@@ -200,11 +208,17 @@ class RemoteActors:
             waiting.sort(key=lambda each: each.place)
         for sending in waiting:
             request, header, data = sending
-            if not request.reply.done():
-                request.process = way.process
-                entry = "message", request.number, header, data
-                sent = self._session.call(("send", way.process, *entry), once=True, volatile=True)
-                sent.add_done_callback(partial(self._sent, name, way, sending))
+            if request.reply.done():
+                continue
+            if sending.place < way.accepted:
+                reason = "was unreachable, and has received later messages since"
+                request.reply.set_exception(ActorStopped(request.path, request.message, reason))
+                continue
+            request.process = way.process
+            command = "send", way.process, "message", request.number, header, data
+            read = partial(way.note_result, sending)
+            sent = self._session.call(command, once=True, volatile=True, read=read)
+            sent.add_done_callback(partial(self._sent, name, way, sending))
 
     def _look(self, name: str, way: _Way) -> None:
         found = self._session.call(("processes_of", name))
@@ -216,7 +230,7 @@ class RemoteActors:
     def _found(self, name: str, way: _Way, result: Future[Any]) -> None:
         """Learn which processes have the system of this name."""
         if result.exception() is not None:
-            self._give_up(name, way, f"is unreachable: {result.exception()}")
+            self._give_up(way, f"is unreachable: {result.exception()}")
             return
         processes = [each.decode() for each in result.result()[0]]
         loop = asyncio.get_running_loop()
@@ -236,22 +250,23 @@ class RemoteActors:
             reason = (
                 f"is ambiguous: {count} processes have a system named {name!r}; rename the others"
             )
-            self._give_up(name, way, reason)
+            self._give_up(way, reason)
         else:
-            self._give_up(name, way, f"is unreachable: no process has a system named {name!r}")
+            self._give_up(way, f"is unreachable: no process has a system named {name!r}")
 
     def _sent(self, name: str, way: _Way, sending: _Sending, result: Future[Any]) -> None:
-        """Learn whether the process was still there. Without a result, it is not known."""
+        """Learn whether the process was still there."""
         request = sending.request
         if result.exception() is not None:
             request.process = ""
             way.waiting.append(sending)
-            self._give_up(name, way, f"is unreachable: {result.exception()}")
-        elif result.result() == [None]:
+            self._give_up(way, f"is unreachable: {result.exception()}")
+        elif not result.result():
             request.process = ""
             if request.reply.done():
                 return
             if "@" in name:
+                self._ways.pop(name, None)
                 self._come_back(request)
                 return
             way.waiting.append(sending)
@@ -273,10 +288,9 @@ class RemoteActors:
             if request.is_tell:
                 request.reply.set_result(None)
 
-    def _give_up(self, name: str, way: _Way, reason: str) -> None:
+    def _give_up(self, way: _Way, reason: str) -> None:
         """Let all that waits fail."""
-        self._ways.pop(name, None)
-        waiting, way.waiting = way.waiting, []
+        waiting, way.waiting, way.since = way.waiting, [], None
         for request, _, _ in waiting:
             if not request.reply.done():
                 request.reply.set_exception(ActorStopped(request.path, request.message, reason))

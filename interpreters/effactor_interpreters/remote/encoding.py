@@ -155,7 +155,7 @@ def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception
         args.append([part(each) for each in described["members"]])
     for name in described["types"][:-1]:  # `Exception` says less than the text
         module, _, short = name.partition(":")
-        home: Any = {"builtins": builtins, "effactor": errors}.get(module)
+        home: Any = {"builtins": builtins, "effactor": errors, errors.__name__: errors}.get(module)
         kind: Any = known.get(name) or getattr(home, short, None)
         if not isinstance(kind, type) or not issubclass(kind, Exception):
             continue

@@ -8,6 +8,7 @@ again.
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.topics.consumer_group import Assigned, ConsumerGroup
@@ -199,11 +200,12 @@ class GroupAtServer:
                 )
         for name in left:
             rules.leave(name)
+        # Leases are numbered by the clock, so that a server that has lost data uses none again.
+        take = partial(rules.take, ends=ends, now=now, least=int(now * 1_000_000))
         found = [
             (member, assigned)
             for member in members
-            if member.wants
-            and (assigned := rules.take(member.name, ends, now, ahead=member.ahead)) is not None
+            if member.wants and (assigned := take(member.name, ahead=member.ahead)) is not None
         ]
 
         kept, groups = encode(rules.dump()), f"{self._log_key}:groups"
