@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime
+from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor import Actor, ActorRef, handler
@@ -16,6 +17,7 @@ from effactor.errors import ActorStopped, AskLost
 from effactor.interpreters import (
     ActorSystem,
     RedisBroker,
+    RedisMailbox,
     RedisModel,
     RedisRegistryStore,
     VirtualActorRegistry,
@@ -185,6 +187,28 @@ def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> 
             await outage
 
     world.run(scenario)
+
+
+def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -> None:
+    class Slow(Clerk):
+        @override
+        async def on_started(self) -> None:
+            await asyncio.sleep(30)
+
+    async def scenario(_: ActorSystem) -> Any:
+        server, slow, other = RedisModel(), Slow(), Clerk()
+        async with process("a", away := Network(server)) as a, process("b", server) as b:
+            boxes = [RedisMailbox(each.topics.broker, "box", lease=4) for each in (a, b)]
+            starting = asyncio.ensure_future(a.spawn(lambda: slow, "slow", mailbox=boxes[0]))
+            await asyncio.sleep(1)
+            await a.tell("/slow", 0)
+            await asyncio.sleep(1)
+            await b.spawn(lambda: other, mailbox=boxes[1])
+            await away.cut(60)
+            await starting
+        return slow.count, other.count
+
+    assert world.run(scenario) == (0, 1)
 
 
 def test_an_ask_whose_reply_a_full_server_refuses_is_lost(

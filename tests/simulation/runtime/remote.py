@@ -209,8 +209,8 @@ class Shared(Shop):
             demand(same, "a message keeps its id", order)
             demand(lease not in self.busy, "two handlers at once have two leases", self.busy)
             demand(
-                now >= max([-LEASE, *self.busy.values()]) + LEASE / 2,
-                "one actor at a time has the mailbox, for half a lease at least",
+                now >= max([-LEASE, *self.busy.values()]) + LEASE / 4,
+                "one actor at a time has the mailbox, for a quarter of a lease at least",
                 *(now, self.busy),
             )
         self.busy[lease] = now

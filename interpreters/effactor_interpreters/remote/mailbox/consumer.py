@@ -75,6 +75,9 @@ class MailboxConsumer(GroupConsumer):
         run_inline(cell)
         if not outcome.done():
             await self._keep_lease(outcome.ended, batch, number)
+        if envelope.reply is not None and not (outcome.done() or envelope.is_handled):
+            # The actor is still starting, say, and another one may have the message by now.
+            outcome.give_back(MessageDropped(cell.full_path, message, "its lease has ended"))
         await outcome.ended
 
     async def _keep_lease(self, ended: Future[None], batch: Batch, number: int) -> None:
@@ -139,8 +142,11 @@ class _Outcome:
         if isinstance(error, MessageDropped | Unhandled | AskCancelled):
             refuse(self._cell, self._message, self._reply, Refusal(error))
             self.ended.set_result(None)
-            return
-        # The next actor gets the message, and can reply to a sender that asked another actor.
+        else:
+            self.give_back(error)
+
+    def give_back(self, error: BaseException) -> None:
+        """Leave the message to the next delivery, which can reply to who asked another actor."""
         if self._is_local and self._is_awaited:
             self._reply.set_exception(AskLost(self._cell.full_path, self._message))
         self.ended.set_exception(error)
