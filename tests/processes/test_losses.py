@@ -108,10 +108,11 @@ def test_an_ask_is_not_repeated_if_the_server_has_forgotten_that_it_was_sent(wor
     assert world.run(scenario) == (2, 3)
 
 
-def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World) -> None:
+@pytest.mark.parametrize("later", [0, 3])
+def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World, later: float) -> None:
     async def scenario(_: ActorSystem) -> Any:
         server = RedisModel()
-        async with process("shop", server), process("web", server) as web:
+        async with process("shop", shop := Network(server)), process("web", server) as web:
             await web.ask(CLERK, 0)
             server.stop()
             await asyncio.sleep(1)
@@ -119,6 +120,7 @@ def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World) -> None:
             with pytest.raises(AskLost):
                 await web.ask(CLERK, "abc")
             server.start()
+            await shop.cut(later)  # the receiver connects after the sender
             await told
             return await web.ask(CLERK, 0), list(web.dead_letters)
 

@@ -64,6 +64,7 @@ class _Way:
     def note_result(self, sending: _Sending, results: list[Any]) -> bool:
         """Return False if a message has not found the process. Without a result, it may have."""
         if results == [None]:
+            sending.request.process = ""  # at once, so that it does not count as lost there
             return False
         self.accepted = sending.place
         return True
@@ -262,7 +263,6 @@ class RemoteActors:
             way.waiting.append(sending)
             self._give_up(way, f"is unreachable: {result.exception()}")
         elif not result.result():
-            request.process = ""
             if request.reply.done():
                 return
             if "@" in name:

@@ -207,6 +207,8 @@ class Session:
                 if writing is not None:
                     writing.cancel()
                 await client.close()
+                if writing is not None:
+                    await asyncio.wait([writing])
             if not await self._goes_on(error):
                 return
             await asyncio.sleep(pause)
