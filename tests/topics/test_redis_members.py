@@ -96,6 +96,23 @@ def test_old_acknowledgements_do_not_count_at_a_server_that_has_lost_data(loses:
     assert run(main()) == [b"3", b"4"]
 
 
+def test_a_group_that_the_server_has_lost_begins_with_another_state() -> None:
+    """Else a member could write what it has decided from the messages of the lost one."""
+
+    async def main() -> list[Any]:
+        model = RedisModel()
+        session, states = RedisBroker(model).session, list[Any]()
+        for _ in range(2):
+            read = "HGET", f"{session.prefix}topic:numbers:groups", "readers"
+            states.append((await session.call(("begin", "numbers", 1, "readers"), read))[1])
+            model.stop(forgets=True)
+            model.start()
+        return states
+
+    first, second = run(main())
+    assert first != second
+
+
 def test_a_member_is_woken_after_the_server_has_forgotten_its_process() -> None:
     async def main() -> None:
         model = RedisModel()

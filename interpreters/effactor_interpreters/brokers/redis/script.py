@@ -123,7 +123,9 @@ function own.begin(topic, partitions, group)
     for number = 0, partitions - 1 do
       ends[number + 1] = tonumber(redis.call('HGET', log, number) or 0)
     end
-    redis.call('HSET', log .. ':groups', group, cjson.encode({next = ends}))
+    -- With the time: `when` must notice if the server has lost a group, and it has begun again.
+    local state = {next = ends, begun = redis.call('TIME')}
+    redis.call('HSET', log .. ':groups', group, cjson.encode(state))
   end
 end
 
