@@ -51,6 +51,7 @@ class Shop(Cluster):
     def __init__(self, play: Play) -> None:
         super().__init__(play)
         self.begun: list[Order] = []
+        self.receivers: dict[Order, Actor[Any]] = {}
         self.handled: set[int] = set()
         self.told: list[int] = []  # those whose `tell` has returned
         self.refused: list[int] = []  # those whose senders have learned that they did not arrive
@@ -59,8 +60,8 @@ class Shop(Cluster):
     @contextmanager
     def handling(self, order: Order, actor: Actor[Any]) -> Generator[None]:
         """Note that a handler begins with an order, and that it has ended."""
-        del actor
         self.begun.append(order)
+        self.receivers[order] = actor
         yield
         self.handled.add(order.number)
 
@@ -104,13 +105,14 @@ class Shop(Cluster):
         self.play.ledger.check()
         await asyncio.gather(*self.tasks)
 
-    def demand_order(self) -> None:
+    def demand_order(self, *, of_each_actor: bool) -> None:
         """Check the first deliveries, and that a sender hears the truth."""
-        demand, latest = self.play.ledger.demand, defaultdict[str, int](int)
+        demand, latest = self.play.ledger.demand, defaultdict[Any, int](int)
         for order in dict.fromkeys(self.begun):
-            demand(order.number > latest[order.sender], "each sender's order is kept", self.begun)
+            way = order.sender, of_each_actor and self.receivers[order]
+            demand(order.number > latest[way], "each sender's order is kept", self.begun)
             demand(order.number not in self.refused, "what was refused is not handled", order)
-            latest[order.sender] = order.number
+            latest[way] = order.number
 
     def demand_once(self) -> None:
         """Check that nothing was delivered twice."""
@@ -169,7 +171,7 @@ async def asks_between_processes(play: Play) -> None:
     await shop.wait()
     await shop.finish()
     shop.demand_once()
-    shop.demand_order()
+    shop.demand_order(of_each_actor=True)
     play.ledger.demand(not shop.unaccounted(), "no tell is lost silently", shop.unaccounted())
     play.ledger.check()
 
@@ -237,7 +239,7 @@ async def mailboxes_of_processes(play: Play) -> None:
     if "server forgets" not in shop.struck:
         left = {*shop.unaccounted(), *(each.number for each in shop.begun)} - shop.handled
         play.ledger.demand(not left, "what was stored is handled to its end", left)
-        shop.demand_order()
+        shop.demand_order(of_each_actor=False)
     await shop.finish()
 
 
