@@ -104,7 +104,10 @@ class RedisBroker(Broker):
 
     @cached_property
     def actors(self) -> RemoteActors:
-        """What sends messages to actors of other processes, and receives theirs."""
+        """What sends messages to actors of other processes, and receives theirs.
+
+        :meta private:
+        """
         from effactor_interpreters.remote.actors import RemoteActors
 
         return RemoteActors(self.session, self._codec, self.is_at)
@@ -144,7 +147,10 @@ class RedisBroker(Broker):
         return self._heard(outcome) if topic.compact else outcome
 
     def expect(self, topic: Topic[Any]) -> None:
-        """Let the groups of this process look for a message, after the call that is made next."""
+        """Let the groups of this process look for a message, after the call that is made next.
+
+        :meta private:
+        """
         for group in self._groups.get(topic.name, {}).values():
             group.expect()
 
@@ -157,7 +163,10 @@ class RedisBroker(Broker):
         capacity: int,
         rule: str,
     ) -> list[tuple[Any, ...]]:
-        """Return the commands that publish a message."""
+        """Return the commands that publish a message.
+
+        :meta private:
+        """
         name, known = topic.name, encode(key)
         packed = b"" if message is None and topic.compact else pack(topic.codec.encode(message))
         partition = "" if key is None else topic.partition_of(key)
@@ -183,6 +192,8 @@ class RedisBroker(Broker):
         """Read what the server says of a message; return the number of our own entry, or b"".
 
         It is None if the connection was lost after the server had the message.
+
+        :meta private:
         """
         if not results:
             return None
