@@ -146,7 +146,7 @@ class _Outcome:
             self.give_back(error)
 
     def give_back(self, error: BaseException) -> None:
-        """Leave the message to the next delivery, which can reply to who asked another actor."""
+        """Let the message be delivered again. Only a sender that asked this actor gets an error."""
         if self._is_local and self._is_awaited:
             self._reply.set_exception(AskLost(self._cell.full_path, self._message))
         self.ended.set_exception(error)

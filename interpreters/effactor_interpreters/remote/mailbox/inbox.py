@@ -45,7 +45,8 @@ class RedisInbox(Inbox):
         self._mailbox = mailbox
         self._items: deque[Any] = deque()
         self._asks: dict[str, Request] = {}  # that this actor has not taken, by number
-        self._places: dict[str, float] = {}  # of the stored ones: none is further back than this
+        # For each stored ask, an upper bound of its position in the stream at the server.
+        self._places: dict[str, float] = {}
 
     @override
     def serve(self, actor: Cell) -> None:

@@ -26,9 +26,13 @@ class RedisMailbox(Mailbox):
     processes takes messages from the mailbox. Other actors with the same mailbox wait until this
     actor has stopped or its process is dead.
 
-    A message is stored when `await ref.tell(...)` has returned. `tell_nowait` does not wait for the
-    server: if the server refuses the message, it becomes a dead letter. A stored message is handled
-    even if its sender has stopped waiting. The actor cannot stash messages, or be a virtual actor.
+    A message is stored when `await ref.tell(...)` has returned. If the actor or its process is
+    gone, the message is a dead letter instead. `tell_nowait` does not wait for the server: if the
+    server refuses the message, it becomes a dead letter. If 10,000 messages of this process are not
+    stored yet, the next one raises `MailboxFull`, with every `overflow`.
+
+    A stored message is handled even if its sender has stopped waiting. The actor cannot stash
+    messages, or be a virtual actor.
 
     Args:
         pool: A `redis.asyncio.ConnectionPool`, the URL of the server, or a `RedisBroker`.

@@ -73,7 +73,7 @@ class MessageEnvelope:
     stream: Any = None  # of replies, if its sender wants one
     kept_by: Any = None  # the user's own inbox that it waits in
     under_way: Any = None  # a future that is done when a mailbox outside of this process has it
-    is_from_server: bool = False  # whether it has come back from there
+    is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
     room: Any = None  # the future of a `tell` that waits for room in the mailbox
     place: Any = None  # in a simulation, when it was sent, and which effect of its sender it is
