@@ -2,8 +2,7 @@
 
 Belongs here: `Flow` and the functions that create flows; type checks (`checking`); the conversion
 of flows to programs (`semantics`); JSON and YAML (`serialization`); Mermaid and SVG (`pictures`).
-Does not belong here: agents (see `effactor.agents`); mixtures of agents (`effactor.moa`); pictures
-of programs (`effactor.programs.explanation`).
+Does not belong here: agents (see `effactor.agents`); mixtures of agents (`effactor.moa`).
 """
 
 from __future__ import annotations

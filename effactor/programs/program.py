@@ -508,14 +508,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         """Return the program itself, because it is immutable."""
         return self
 
-    def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
-        """Show what `explain` draws in a notebook."""
-        # Here, because it needs all nodes, and they need this module.
-        from effactor.programs.explanation.explain import explain
-        from effactor.traces.html import for_notebooks
-
-        return for_notebooks(explain(self).to_text())
-
 
 structure.node_base(Program)
 

@@ -2,6 +2,5 @@
 
 Belongs here: records, their text, diagrams and JSON, and the digest for comparing runs.
 Does not belong here: events of a live system (see `effactor.events`); reports of failures that the
-simulator found (`effactor_interpreters.simulation.reports`); the structure of programs
-(`effactor.programs.explanation`).
+simulator found (`effactor_interpreters.simulation.reports`).
 """

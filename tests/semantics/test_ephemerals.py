@@ -19,7 +19,6 @@ from effactor import (
     HandlerFailed,
     Message,
     Program,
-    explain,
     fail,
     first_success,
     free_ask,
@@ -401,9 +400,6 @@ def test_it_is_a_value() -> None:
     assert ask != free_ask(Slow, Work(1), timeout=2)
     assert hash(ask) == hash(free_ask(Quick, Work(1), timeout=2))
     assert pickle.loads(pickle.dumps(ask)) == ask
-    assert explain(ask).to_text() == "ask a new Quick Work(n=1, seconds=0, error=None), within 2 s"
-    assert "ask a new Quick" in explain(ask).to_mermaid()
-    assert "lambda" in explain(free_ask(lambda: Quick(), Work(1))).to_text()  # noqa: PLW0108
     (request,) = step(ask).requests
     assert request.describe() == "ask a new Quick Work(n=1, seconds=0, error=None)"
 

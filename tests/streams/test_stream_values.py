@@ -1,4 +1,4 @@
-"""Streams are values: they are compared, pickled, drawn and dry run, and nothing is performed."""
+"""Streams are values: they are compared, pickled and dry run, and nothing is performed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from effactor import explain, free_log, pure
+from effactor import free_log, pure
 from effactor.interpreters import dry_run
 from effactor.programs.exits import Succeeded
 from effactor.streams import Stream, every, received, stream_of
@@ -48,43 +48,6 @@ def test_equal_streams_make_equal_programs_which_can_be_pickled() -> None:
     assert sums() != received(prices).for_each(note)
 
 
-def test_a_drawing_shows_where_items_come_from_and_each_step() -> None:
-    assert (
-        str(explain(sums()))
-        == """\
-for each note ⋯   test_stream_values.py:26
-├─ from: 2 streams at once
-│  ├─ stream: in order
-│  │  ├─ from: messages of prices
-│  │  └─ then: filter bool
-│  └─ stream: in order
-│     ├─ from: messages of prices as audit
-│     └─ then: map abs
-├─ then: flat_map several ⋯   test_stream_values.py:30
-├─ then: traverse checked, 2 at once, in any order ⋯   test_stream_values.py:34
-├─ then: throttle 3 per 1 s
-├─ then: scan add
-├─ then: take 9
-└─ then: batch 3 within 2 s
-
-⋯ unknown until the program runs; a dry run shows one possible run"""
-    )
-    joined = (stream_of([1]) & stream_of([2])).join(abs, within=9)
-    joining = explain(joined.to(print))
-    assert (
-        str(joining)
-        == """\
-send each to print
-└─ from: inner join within 9 s
-   ├─ stream: [1]
-   └─ stream: [2]"""
-    )
-    assert "->" not in joining.to_mermaid()  # neither comes before the other
-    assert str(explain(every(2).fold(max, 0))) == "fold max\n└─ from: every 2 s"
-    assert str(explain(stream_of([1]).to_list())) == "to list\n└─ from: [1]"
-    assert str(explain(stream_of([1]).to(print))) == "send each to print\n└─ from: [1]"
-
-
 def _never() -> Iterator[int]:
     raise AssertionError
     yield
@@ -110,3 +73,13 @@ def test_a_dry_run_shows_what_is_done_with_the_items() -> None:
         "got [10, 12]",
     ]
     assert dry_run(every(1).take(3).to_list()).outcome == Succeeded([0, 1, 2])
+
+
+def test_the_repr_of_a_stream_names_its_sources_and_steps() -> None:
+    merged = received(prices).filter(bool) & received(group).map(abs)
+    steps = merged.flat_map(several).traverse(checked, 2, ordered=False).throttle(3, 1)
+    assert repr(steps.scan(operator.add, 0).take(9).batch(3, within=2)) == (
+        "<Stream: (messages of prices, filter bool) & (messages of prices as audit, map abs), "
+        "flat_map several, traverse checked, 2 at once, in any order, throttle 3 per 1 s, "
+        "scan add, take 9, batch 3 within 2 s>"
+    )

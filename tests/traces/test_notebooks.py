@@ -20,7 +20,6 @@ VERDICT = explore(never_many, schedules=10)
 @pytest.mark.parametrize(
     ("value", "words"),
     [
-        pytest.param(PROGRAM, "<tea>", id="Program"),
         pytest.param(dry_run(PROGRAM, answers={"<tea>": 3}), "<tea>", id="Trace"),
         pytest.param(simulate(never_many), "Run", id="Run"),
         pytest.param(VERDICT, "Violation", id="Verdict"),

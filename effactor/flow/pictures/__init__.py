@@ -1,6 +1,5 @@
 """Pictures of flows, as Mermaid and as SVG.
 
 Belongs here: the layout that all pictures share (`shapes`), and one module for each format. Does
-not belong here: pictures of programs (see `effactor.programs.explanation`) and of runs (see
-`effactor.traces`).
+not belong here: pictures of runs (see `effactor.traces`).
 """

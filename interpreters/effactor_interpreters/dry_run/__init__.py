@@ -1,6 +1,5 @@
 """The dry run: record what a program would do, without doing any of it.
 
 Belongs here: the stubs and zero values that operations return, and the record of operations.
-Does not belong here: running actors on virtual time (that is in `simulation`); drawing a program
-that does not run at all (that is in `effactor.programs.explanation`).
+Does not belong here: running actors on virtual time (that is in `simulation`).
 """
