@@ -52,6 +52,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     """The schedule for retries of `execute` after an exception, such as
     `exponential(0.1) & recurs(3)`; a number stands for so many times, at once; None for never."""
 
+    __effactor_runs_tasks__: ClassVar[bool] = True  # read by supervision
     __effactor_may_block__: ClassVar[bool] = False
 
     @override

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Generic, Protocol, cast, final
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeVar, override
 
+from effactor.actors.messages.message import PLAIN, TaskMessage
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ Out2 = TypeVar("Out2")
 # Not slots: in Python 3.11 `Task[int](...)` fails for frozen generics with slots.
 @final
 @dataclass(frozen=True)
-class Task(Generic[In_co]):
+class Task(TaskMessage, Generic[In_co]):
     """A task for an agent: `await ref.ask(Task("a long text"))`.
 
     Attributes:
@@ -40,6 +41,10 @@ class Task(Generic[In_co]):
         fields = self.__dict__
         fields["input"] = input
         fields["id"] = id
+
+    @override
+    def _reply_by(self, execute: Callable[[Any], Any]) -> Any:
+        return TaskResult(self.id or "", execute(self.input))
 
 
 if TYPE_CHECKING:
@@ -199,6 +204,9 @@ class TaskResult(Generic[Out_co]):
             The result with another output, or a failure.
         """
         return function.flatMap(self.map)
+
+
+PLAIN.add(TaskResult)
 
 
 def a_result(answer: Any) -> TaskResult[Any]:

@@ -10,12 +10,16 @@ from __future__ import annotations
 import sys
 import types
 import typing
-from typing import Any, Generic, Never, Protocol, Self
+from abc import abstractmethod
+from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self
 
 from typing_extensions import TypeVar
 
 from effactor.traces.quoting import quoted
 from effactor.type_hints import arguments_of, unaliased
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 R = TypeVar("R")
 E = TypeVar("E", default=Never)
@@ -23,6 +27,12 @@ M_co = TypeVar("M_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
 R_inv = TypeVar("R_inv")
 E_co = TypeVar("E_co", covariant=True)
+
+PLAIN: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
+"""Types of replies that need not be awaited or run: a lookup takes half as long as isinstance.
+
+A library may add the type of its usual reply.
+"""
 
 
 class Message(Generic[R, E]):
@@ -42,6 +52,16 @@ class Message(Generic[R, E]):
     def __reply__(self, reply: R) -> None:
         """Make `R` invariant for handlers; never called."""
         raise NotImplementedError
+
+
+class TaskMessage:
+    """What interpreters know of an agent's `Task`, so that they need not import agents."""
+
+    __slots__ = ()
+
+    @abstractmethod
+    def _reply_by(self, execute: Callable[[Any], Any]) -> Any:
+        """Return the reply of an actor that computes the output of this task with *execute*."""
 
 
 # Python cannot spell the intersection `M & Message[R, E]`; two protocols with a

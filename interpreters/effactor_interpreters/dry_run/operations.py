@@ -11,9 +11,8 @@ from uuid import UUID
 
 from returns.maybe import Maybe, Nothing, Some
 
-from effactor.actors.messages.message import declared
+from effactor.actors.messages.message import TaskMessage, declared
 from effactor.actors.ref import ActorRef
-from effactor.agents.task import Task, TaskResult
 from effactor.coordination.deferred import DeferredGet
 from effactor.errors import (
     ActorNotFound,
@@ -211,10 +210,10 @@ class Operations:
     def _reply(self, operation: ops.Ask[Any, Any] | ops.AskEphemeral[Any, Any]) -> Any:
         message = operation.message
         stub = self._answers.find(operation, message)
-        if isinstance(operation, ops.AskEphemeral) and class_of(message) is Task:
+        if isinstance(operation, ops.AskEphemeral) and issubclass(class_of(message), TaskMessage):
             own = self._answers.of_actor(operation.actor)
             if own is not NO_STUB or stub is NO_STUB:
-                return TaskResult(message.id or "", self._output(operation, message.input, own))
+                return class_of(message)._reply_by(message, partial(self._output, operation, own))  # noqa: SLF001
         if stub is not NO_STUB:
             return value_of(resolve(stub, message))
         cls = class_of(message)
@@ -222,7 +221,7 @@ class Operations:
         key = shown(message, 40) if cls.__module__ == "builtins" else cls.__name__
         return self._zero(operation.describe(), declared(cls).reply, cls.__name__, key)
 
-    def _output(self, operation: ops.AskEphemeral[Any, Any], given: Any, stub: Any) -> Any:
+    def _output(self, operation: ops.AskEphemeral[Any, Any], stub: Any, given: Any) -> Any:
         """Return the output in place of the agent's `execute`."""
         if stub is not NO_STUB:
             return value_of(resolve(stub, given))

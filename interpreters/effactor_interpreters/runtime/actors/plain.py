@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
+from effactor.actors.messages.message import PLAIN
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope,
@@ -21,7 +22,7 @@ from effactor_interpreters.runtime.kernel.current_task import current_tasks
 from effactor_interpreters.runtime.kernel.scheduler import BUDGET, MANY_TOLD_MASK
 from effactor_interpreters.runtime.kernel.states import IDLE, RUNNING
 from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.outcomes import PLAIN, WORK
+from effactor_interpreters.runtime.messages.outcomes import WORK
 from effactor_interpreters.runtime.messages.replies import Wait, wait_for
 
 if TYPE_CHECKING:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor.actors.messages.message import PLAIN
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.dispatch.suspension import suspend
 from effactor_interpreters.runtime.kernel.current_task import current_tasks
@@ -12,7 +13,7 @@ from effactor_interpreters.runtime.kernel.states import IDLE, QUEUED, RUNNING, S
 from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.messages.outcomes import COROUTINE, PLAIN, WORK
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK
 from effactor_interpreters.runtime.messages.replies import new_reply
 from effactor_interpreters.runtime.messages.system_messages import Continue
 from effactor_interpreters.runtime.middleware.pipeline import receive

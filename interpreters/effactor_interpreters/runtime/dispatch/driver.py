@@ -13,6 +13,7 @@ from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors.handlers.behavior import NoGuardHolds
+from effactor.actors.messages.message import PLAIN
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.kernel.states import STASHED, STOPPED
@@ -21,7 +22,6 @@ from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.messages.outcomes import (
-    PLAIN,
     WORK,
     as_raised,
     is_declared,

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from typing_extensions import override
 
+from effactor.actors.messages.message import PLAIN
 from effactor_interpreters.runtime.kernel.current_task import current_tasks
 from effactor_interpreters.runtime.kernel.states import RUNNING
 from effactor_interpreters.runtime.messages.envelope import item_of
-from effactor_interpreters.runtime.messages.outcomes import PLAIN, WORK
+from effactor_interpreters.runtime.messages.outcomes import WORK
 from effactor_interpreters.runtime.messages.replies import time_limit_of
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
 

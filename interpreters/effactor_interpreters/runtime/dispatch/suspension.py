@@ -5,6 +5,7 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
+from effactor.actors.messages.message import PLAIN
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
 from effactor_interpreters.runtime.dispatch.stuck_handlers import goes_on
@@ -14,7 +15,7 @@ from effactor_interpreters.runtime.kernel.states import RUNNING, STASHED, STOPPE
 from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.messages.outcomes import PLAIN, WORK, is_declared
+from effactor_interpreters.runtime.messages.outcomes import WORK, is_declared
 from effactor_interpreters.runtime.messages.replies import (
     Wait,
     handler_ended,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor.actors.messages.message import PLAIN
 from effactor.errors import Deadlock, HandlerFailed
 from effactor.programs.exits import Died, FailedWith, Succeeded
 from effactor_interpreters.runtime.actors.cell import Cell
@@ -28,7 +29,7 @@ from effactor_interpreters.runtime.kernel.closed_mailbox import Closed
 from effactor_interpreters.runtime.kernel.current_task import current_tasks
 from effactor_interpreters.runtime.kernel.scheduler import BUDGET, RESERVE
 from effactor_interpreters.runtime.kernel.states import RUNNING, STOPPED
-from effactor_interpreters.runtime.messages.outcomes import PLAIN, WORK, as_failure
+from effactor_interpreters.runtime.messages.outcomes import WORK, as_failure
 
 if TYPE_CHECKING:
     from effactor.programs.operations.sending import AskEphemeral

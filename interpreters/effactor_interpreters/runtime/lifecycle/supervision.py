@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
+from effactor.actors.messages.message import TaskMessage
 from effactor.actors.settings.pool import PoolFront
 from effactor.actors.settings.supervision import (
     Directive,
@@ -17,8 +18,6 @@ from effactor.actors.settings.supervision import (
     a_strategy,
     restart_or_escalate,
 )
-from effactor.agents.agent import AgentActor
-from effactor.agents.task import Task
 from effactor.errors import is_one_of
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.engine.fibers.signals import FATAL
@@ -193,7 +192,9 @@ def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
     own = None if parent is None else parent.actor.supervisor_strategy()
     if parent is not None and own is not None:
         a_strategy(f"the result of supervisor_strategy() of {parent.full_path}", own)
-    is_task = isinstance(message, Task) and isinstance(cell.actor, AgentActor)
+    is_task = isinstance(message, TaskMessage) and hasattr(
+        type(cell.actor), "__effactor_runs_tasks__"
+    )
     if is_task and (own or cell.system.strategy) == DEFAULT_STRATEGY:
         return _TASKS
     return own or cell.system.strategy_for(cell)

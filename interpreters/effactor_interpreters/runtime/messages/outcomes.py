@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors.handlers.behavior import NoGuardHolds
 from effactor.actors.messages.message import declared
-from effactor.agents.task import TaskResult
 from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
 from effactor.programs.program import Program
 from effactor.traces.wording import brief
@@ -32,11 +31,6 @@ GENERATOR: Final[Any] = types.AsyncGeneratorType
 
 WORK: Final[Any] = (Program, COROUTINE, Future, GENERATOR)
 """What a handler may return instead of its reply, and what only looks like it."""
-
-PLAIN: Final[Any] = frozenset(
-    {type(None), bool, int, float, str, bytes, tuple, list, dict, set, TaskResult}
-)
-"""Types that are surely no work: finding one in here takes half as long as isinstance."""
 
 
 def as_raised(target: Cell, message: Any, error: BaseException) -> BaseException:

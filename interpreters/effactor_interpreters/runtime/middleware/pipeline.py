@@ -11,12 +11,13 @@ from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
 from effactor.actors.handlers.behavior import NoGuardHolds
+from effactor.actors.messages.message import PLAIN
 from effactor.events import Delivered, HandlerFailed, Replied
 from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.kernel.states import STASHED
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR
-from effactor_interpreters.runtime.messages.outcomes import COROUTINE, PLAIN, WORK, is_closed
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
 from effactor_interpreters.runtime.middleware.next_call import (
     RUNNING,
     UNFINISHED,
