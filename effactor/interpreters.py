@@ -50,11 +50,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.middleware.timing import Timing, TimingMiddleware
     from effactor_interpreters.runtime.streams.channel import Channel
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.system.recording import LiveRecording, Occurrence, record
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
-    from effactor_interpreters.simulation.exploration.conformance import conform
     from effactor_interpreters.simulation.exploration.equivalence import Equivalence, equivalent
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
     from effactor_interpreters.simulation.exploration.replay import replay
@@ -79,12 +77,10 @@ __all__ = [
     "Failure",
     "Faults",
     "LangChainModel",
-    "LiveRecording",
     "LocalAgentEngine",
     "LoggingMiddleware",
     "MemoryBroker",
     "MoASystem",
-    "Occurrence",
     "QueueMessage",
     "QueuedOrchestrator",
     "RateLimitMiddleware",
@@ -107,7 +103,6 @@ __all__ = [
     "Trace",
     "Verdict",
     "VirtualActorRegistry",
-    "conform",
     "digest",
     "dry_run",
     "equivalent",
@@ -115,7 +110,6 @@ __all__ = [
     "handle_with_timeout",
     "process_batch",
     "process_with_limit",
-    "record",
     "replay",
     "run_free",
     "simulate",
@@ -141,12 +135,10 @@ _HOMES = {
     "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults",
     "LangChainModel": "effactor_interpreters.agents.models.langchain",
-    "LiveRecording": "effactor_interpreters.runtime.system.recording",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
     "LocalAgentEngine": "effactor_interpreters.engine.engine",
     "MoASystem": "effactor_interpreters.moa.system",
     "LoggingMiddleware": "effactor_interpreters.runtime.middleware.message_log",
-    "Occurrence": "effactor_interpreters.runtime.system.recording",
     "QueueMessage": "effactor_interpreters.messaging.message_queue",
     "QueuedOrchestrator": "effactor_interpreters.messaging.orchestrators",
     "RateLimitMiddleware": "effactor_interpreters.runtime.middleware.rate_limit",
@@ -169,7 +161,6 @@ _HOMES = {
     "Trace": "effactor.traces.trace",
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
-    "conform": "effactor_interpreters.simulation.exploration.conformance",
     "digest": "effactor.traces.canonical",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "equivalent": "effactor_interpreters.simulation.exploration.equivalence",
@@ -177,7 +168,6 @@ _HOMES = {
     "handle_with_timeout": "effactor_interpreters.messaging.handling",
     "process_batch": "effactor_interpreters.messaging.handling",
     "process_with_limit": "effactor_interpreters.messaging.handling",
-    "record": "effactor_interpreters.runtime.system.recording",
     "replay": "effactor_interpreters.simulation.exploration.replay",
     "run_free": "effactor_interpreters.runtime.engine.synchronous",
     "simulate": "effactor_interpreters.simulation.scenario.run",

@@ -12,11 +12,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from by_hand import stepping, virtual
 from hypothesis import strategies as st
+from law_suite.interpreter import Interpreter
+from law_suite.law import Law
+from law_suite.suite import program_laws
 from worlds import ONE_OF_EACH
 
 from effactor import (
     Exit,
-    Interpreter,
     Program,
     free_call,
     free_log,
@@ -24,7 +26,6 @@ from effactor import (
     free_random,
     free_self,
 )
-from effactor.testing import Law, program_laws
 
 if TYPE_CHECKING:
     from worlds import World

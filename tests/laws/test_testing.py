@@ -1,9 +1,7 @@
-"""What `effactor.testing` promises to people who check an interpreter of their own."""
+"""The law suite itself: its random programs, its observations and its reports."""
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections import Counter
 from typing import Any
 
@@ -11,6 +9,10 @@ import pytest
 from by_hand import stepping, virtual
 from hypothesis import find, given, settings
 from hypothesis import strategies as st
+from law_suite.effects import Add, Ledger, Take, Wrong
+from law_suite.generating import programs
+from law_suite.observing import Observation, assert_equivalent, observe
+from law_suite.suite import program_laws
 
 from effactor import (
     Died,
@@ -26,17 +28,6 @@ from effactor import (
 )
 from effactor.interpreters import simulate
 from effactor.programs.operations.environment import Sleep
-from effactor.testing import (
-    Add,
-    Ledger,
-    Observation,
-    Take,
-    Wrong,
-    assert_equivalent,
-    observe,
-    program_laws,
-    programs,
-)
 
 AnyProgram = Program[Any, Any, Any]
 GROUPS = {
@@ -260,16 +251,3 @@ def test_what_is_found_is_simple() -> None:
         return bool(observe(value, virtual).trace)
 
     assert find(programs(waits=False), does_something) == perform(Add(0))
-
-
-def test_without_hypothesis_the_error_says_what_to_install() -> None:
-    code = "import sys; sys.modules['hypothesis'] = None; import effactor.testing"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
-    assert done.returncode == 1
-    assert "which is not installed: pip install effactor[testing]" in done.stderr
-
-
-def test_effactor_alone_does_not_load_hypothesis() -> None:
-    code = "import sys, effactor, effactor.interpreters; print('hypothesis' in sys.modules)"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout == "False\n"

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import worlds
+from conformance.conform import NotConforming, conform
+from conformance.recording import LiveRecording, Occurrence, record
 from typing_extensions import override
 
 from effactor import (
@@ -20,7 +22,6 @@ from effactor import (
     Do,
     MemoryMailbox,
     Message,
-    NotConforming,
     OneForOneStrategy,
     SendOptions,
     Terminated,
@@ -38,11 +39,7 @@ from effactor.faults import drop
 from effactor.interpreters import (
     ActorSystem,
     Faults,
-    LiveRecording,
-    Occurrence,
     Simulation,
-    conform,
-    record,
     replay,
     simulate,
 )

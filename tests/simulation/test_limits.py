@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import worlds
+from conformance.conform import NotConforming, conform
+from conformance.recording import record
 
 from effactor import (
     Actor,
@@ -16,7 +18,6 @@ from effactor import (
     Do,
     Livelock,
     Message,
-    NotConforming,
     free_ask,
     free_call,
     free_sleep,
@@ -27,7 +28,7 @@ from effactor import (
     pure,
 )
 from effactor.events import Event
-from effactor.interpreters import ActorSystem, Simulation, conform, explore, record, simulate
+from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

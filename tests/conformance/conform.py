@@ -14,12 +14,14 @@ from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor.errors import NotConforming
+from typing_extensions import override
+
+from conformance.recording import LiveRecording, Occurrence
+from effactor.errors import EffactorError
 from effactor.programs.program import Program
 from effactor.traces.canonical import canonical
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
-from effactor_interpreters.runtime.system.recording import LiveRecording, Occurrence
 from effactor_interpreters.simulation.choices.conditions import conditions_of
 from effactor_interpreters.simulation.choices.tape import Following
 from effactor_interpreters.simulation.events.events import Beginning, Delivery, Firing, Return
@@ -51,6 +53,43 @@ ATTEMPTS: Final = 200
 _NEVER: Final = 1 << 60
 _BEGINS: Final = frozenset(("delivered", "dropped", "dead letter"))
 _STARTS: Final = frozenset(("started", "spawn failed", "restarted"))
+
+
+class NotConforming(EffactorError):
+    """The simulator cannot reproduce a recorded live run.
+
+    Attributes:
+        occurrence: The event of the live run, as text.
+        number: The number of the event in the recording, from 1.
+        found: The events of the simulator at this point, as text.
+        attempts: The number of simulated runs.
+        complete: Whether these were all possible runs. If not, more attempts may reproduce the
+            event.
+    """
+
+    def __init__(
+        self,
+        occurrence: str,
+        number: int,
+        found: str,
+        attempts: int = 1,
+        complete: bool = True,  # noqa: FBT002
+    ) -> None:
+        """Store the arguments as attributes."""
+        super().__init__(occurrence, number, found, attempts, complete)
+        self.occurrence = occurrence
+        self.number = number
+        self.found = found
+        self.attempts = attempts
+        self.complete = complete
+
+    @override
+    def __str__(self) -> str:
+        text = f"the simulator cannot reproduce event {self.number}, {quoted(self.occurrence)}; "
+        text += self.found
+        if self.complete:
+            return text
+        return f"{text}; {self.attempts} runs were tried, and attempts= allows more"
 
 
 class _OffTrack(BaseException):

@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import Died, FailedWith, Succeeded, fail, perform, pure
-from effactor.testing.comparing import comparable
-from effactor.testing.effects import Add, Broken, Ledger, Take, Wrong
-from effactor.testing.functions import Raises
-from effactor.testing.law import Same, law
-from effactor.testing.observing import Observation, difference, observe
+from law_suite.comparing import comparable
+from law_suite.effects import Add, Broken, Ledger, Take, Wrong
+from law_suite.functions import Raises
+from law_suite.law import Same, law
+from law_suite.observing import Observation, difference, observe
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

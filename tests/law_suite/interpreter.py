@@ -1,4 +1,4 @@
-"""`Interpreter`: the protocol for your own interpreters."""
+"""`Interpreter`: what the laws are checked against."""
 
 from __future__ import annotations
 
@@ -15,11 +15,7 @@ E = TypeVar("E")
 
 
 class Interpreter(Protocol):
-    """An interpreter: a function that runs a program and returns its `Exit`.
-
-    `effactor.testing.program_laws` has the laws that every interpreter must satisfy. To write an
-    interpreter, use `effactor.interpreters.step`.
-    """
+    """An interpreter: a function that runs a program and returns its `Exit`."""
 
     def __call__(self, program: Program[A, E], /) -> Exit[A, E]:
         """Run a program to its end.

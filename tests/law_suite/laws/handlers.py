@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING, Any
 
 from effactor import fail, gather, handle, on, perform, pure
 from effactor.programs.structure import is_program
-from effactor.testing.effects import Add, Take
-from effactor.testing.functions import Tags
-from effactor.testing.law import Same, law
+from law_suite.effects import Add, Take
+from law_suite.functions import Tags
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
     Handler = Callable[[Any], Any]

@@ -33,9 +33,9 @@ from effactor import (
     traverse,
     zip_,
 )
-from effactor.testing.blocks import binding, catching, finishing, in_turn, recovering
-from effactor.testing.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
-from effactor.testing.functions import (
+from law_suite.blocks import binding, catching, finishing, in_turn, recovering
+from law_suite.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
+from law_suite.functions import (
     Adds,
     Answers,
     AnyProgram,
@@ -48,7 +48,7 @@ from effactor.testing.functions import (
     Takes,
     joined,
 )
-from effactor.testing.waiting import HOUR, later, stuck
+from law_suite.waiting import HOUR, later, stuck
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

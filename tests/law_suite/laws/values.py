@@ -6,15 +6,15 @@ import copy
 import pickle
 from typing import TYPE_CHECKING
 
-from effactor.testing.law import Same, law
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
 
 @law("values", "loads(dumps(u)) = u, and ~ u")
 def a_pickled_program_is_equal_and_has_the_same_behaviour(same: Same, u: AnyProgram) -> None:
-    again = pickle.loads(pickle.dumps(u))  # noqa: S301 - our own
+    again = pickle.loads(pickle.dumps(u))
     assert again == u, f"not equal after pickling: {u!r}"
     assert hash(again) == hash(u), f"another hash after pickling: {u!r}"
     same(again, u)
@@ -24,4 +24,4 @@ def a_pickled_program_is_equal_and_has_the_same_behaviour(same: Same, u: AnyProg
 def a_run_does_not_change_the_program(same: Same, u: AnyProgram) -> None:
     before = pickle.dumps(u)
     same(u, copy.deepcopy(u))
-    assert pickle.loads(before) == u, f"not equal to itself before the run: {u!r}"  # noqa: S301
+    assert pickle.loads(before) == u, f"not equal to itself before the run: {u!r}"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import fail, free_sleep, pure, race, recurs, spaced
-from effactor.testing.effects import Wrong
-from effactor.testing.law import Same, law
+from law_suite.effects import Wrong
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from effactor import Schedule
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
 
 def _both(same: Same, p: AnyProgram, one: Schedule[Any], other: Schedule[Any]) -> None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Never, TypeAlias
 from typing_extensions import override
 
 from effactor import Died, Exit, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
-from effactor.testing.effects import Add, Broken, Take, Wrong
+from law_suite.effects import Add, Broken, Take, Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
 
-from effactor.testing.law import Law, Statement, about, strategies
-from effactor.testing.laws import (
+from law_suite.law import Law, Statement, about, strategies
+from law_suite.laws import (
     applicative,
     concurrency,
     errors,
@@ -18,10 +18,11 @@ from effactor.testing.laws import (
     schedules,
     values,
 )
-from effactor.testing.laws import interpreter as of_interpreters
+from law_suite.laws import interpreter as of_interpreters
 
 if TYPE_CHECKING:
-    from effactor import Interpreter, Program
+    from effactor import Program
+    from law_suite.interpreter import Interpreter
 
 _MODULES = (
     of_interpreters,

@@ -24,16 +24,16 @@ from effactor import (
     traverse,
     zip_,
 )
-from effactor.testing.blocks import binding, in_turn
-from effactor.testing.effects import Add, Ledger, Take, elsewhere
-from effactor.testing.functions import Raises
-from effactor.testing.law import Same, law
-from effactor.testing.waiting import HOUR, later, stuck
+from law_suite.blocks import binding, in_turn
+from law_suite.effects import Add, Ledger, Take, elsewhere
+from law_suite.functions import Raises
+from law_suite.law import Same, law
+from law_suite.waiting import HOUR, later, stuck
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import fail, pure
-from effactor.testing.functions import With
-from effactor.testing.law import Same, law
+from law_suite.functions import With
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Function = Callable[[Any], Any]
 

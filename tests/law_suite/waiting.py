@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from effactor import gather, never, pure
 
 if TYPE_CHECKING:
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
 HOUR: Final = 3600
 """Seconds that no program of the laws takes."""

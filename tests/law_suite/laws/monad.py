@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import fail, pure
-from effactor.testing.blocks import binding, in_turn
-from effactor.testing.law import Same, law
+from law_suite.blocks import binding, in_turn
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

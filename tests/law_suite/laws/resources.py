@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import acquire_release, bracket, fail, never, pure, race, scoped
-from effactor.testing.blocks import finishing
-from effactor.testing.functions import Adds, Closes, Raises, as_it_ended
-from effactor.testing.law import Same, law
-from effactor.testing.waiting import later
+from law_suite.blocks import finishing
+from law_suite.functions import Adds, Closes, Raises, as_it_ended
+from law_suite.law import Same, law
+from law_suite.waiting import later
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

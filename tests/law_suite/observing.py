@@ -9,11 +9,12 @@ from typing_extensions import override
 
 from effactor import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs.structure import a_program
-from effactor.testing.comparing import comparable
-from effactor.testing.effects import Add, Ledger, Take
+from law_suite.comparing import comparable
+from law_suite.effects import Add, Ledger, Take
 
 if TYPE_CHECKING:
-    from effactor import Interpreter, Program
+    from effactor import Program
+    from law_suite.interpreter import Interpreter
 
 
 @dataclass(frozen=True, eq=False)

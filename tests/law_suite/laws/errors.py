@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any
 from returns.result import Success
 
 from effactor import Succeeded, catch, fail, from_result, never, pure, race
-from effactor.testing.blocks import catching, recovering, swallowing
-from effactor.testing.effects import Broken, Wrong
-from effactor.testing.functions import Raises, as_it_ended
-from effactor.testing.law import Same, law
+from law_suite.blocks import catching, recovering, swallowing
+from law_suite.effects import Broken, Wrong
+from law_suite.functions import Raises, as_it_ended
+from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

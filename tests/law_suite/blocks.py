@@ -8,12 +8,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import Do, Failed, program
-from effactor.testing.effects import Wrong
+from law_suite.effects import Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.testing.functions import AnyProgram
+    from law_suite.functions import AnyProgram
 
 
 @program

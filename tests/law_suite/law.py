@@ -10,15 +10,16 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from typing_extensions import override
 
-from effactor.testing.effects import Wrong
-from effactor.testing.generating import functions, handlers, programs, steps
-from effactor.testing.observing import assert_equivalent, interpreted
+from law_suite.effects import Wrong
+from law_suite.generating import functions, handlers, programs, steps
+from law_suite.observing import assert_equivalent, interpreted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from effactor import Exit, Interpreter
-    from effactor.testing.functions import AnyProgram
+    from effactor import Exit
+    from law_suite.functions import AnyProgram
+    from law_suite.interpreter import Interpreter
 
     Strategies: TypeAlias = Mapping[str, st.SearchStrategy[Any]]
 

@@ -1,0 +1,1 @@
+"""The laws that every interpreter must satisfy, and random programs to check them."""
