@@ -1,8 +1,7 @@
-"""Consistency checks of recorded histories: linearizability and serializability.
+"""Consistency checks of recorded histories: linearizability.
 
-Record a `History` of operations, then call `linearizable` or `serializable`. A check is a function
-of the history. So it works for histories from the simulator, from tests on a live system, and from
-other systems.
+Record a `History` of operations, then call `linearizable`. The check is a function of the history.
+So it works for histories from the simulator, from tests on a live system, and from other systems.
 
 Belongs here: histories, models of correct behaviour, checkers and their reports.
 Does not belong here: `sim.always` and other conditions on the state of a run (see
@@ -20,14 +19,10 @@ from effactor.consistency.linearizability import Linearizability, linearizable
 from effactor.consistency.model import ANYTHING, IfTold, Model
 from effactor.consistency.report import Report
 from effactor.consistency.search import DeadEnd
-from effactor.consistency.serializability import Anomaly, Serializability, serializable
-from effactor.consistency.transactions import Append
 from effactor.public_names import public_names
 
 __all__ = [
     "ANYTHING",
-    "Anomaly",
-    "Append",
     "DeadEnd",
     "History",
     "IfTold",
@@ -35,11 +30,9 @@ __all__ = [
     "Model",
     "Operation",
     "Report",
-    "Serializability",
     "diagram",
     "linearizable",
     "models",
-    "serializable",
 ]
 
 if not TYPE_CHECKING:

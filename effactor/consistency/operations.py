@@ -25,26 +25,9 @@ def operations_of(where: str, history: History | Iterable[Operation]) -> list[Op
         TypeError: If the argument has a wrong type.
         ValueError: If an operation ended before it started, or two have the same number.
     """
-    return [o for o in all_operations(where, history) if o.outcome != "fail"]
-
-
-def all_operations(where: str, history: History | Iterable[Operation]) -> list[Operation]:
-    """List all operations, in order of beginning.
-
-    Args:
-        where: The function that received them, for errors.
-        history: A history, or operations.
-
-    Returns:
-        The operations.
-
-    Raises:
-        TypeError: If the argument has a wrong type.
-        ValueError: If an operation ended before it started, or two have the same number.
-    """
     given: Any = history
     if isinstance(given, History):
-        return list(given.operations)
+        return [o for o in given.operations if o.outcome != "fail"]
     try:
         operations: list[Any] = list(given)
     except TypeError:
@@ -63,4 +46,4 @@ def all_operations(where: str, history: History | Iterable[Operation]) -> list[O
             msg = f"{where}: two operations have the number {operation.number}"
             raise ValueError(msg)
         numbers.add(operation.number)
-    return sorted(operations, key=lambda operation: operation.begin)
+    return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)

@@ -19,13 +19,12 @@ from effactor import (
     fail,
     free_ask,
     free_sleep,
-    gather,
     handler,
     program,
     pure,
 )
-from effactor.consistency import History, linearizable, models, serializable
-from effactor.consistency.models import CompareAndSet, Get, Read, Write
+from effactor.consistency import History, linearizable, models
+from effactor.consistency.models import CompareAndSet, Read, Write
 from effactor.interpreters import Simulation, dry_run, explore, simulate
 
 if TYPE_CHECKING:
@@ -333,36 +332,6 @@ def replicated(sim: Simulation) -> None:
 def test_a_stale_replica_is_found() -> None:
     run = simulate(replicated)
     assert "no order explains the result of Read() -> 0" in str(run.error)
-
-
-def transfer_of(sim: Simulation) -> History:
-    history = History()
-    left, right = sim.spawn(Cell, "left"), sim.spawn(Cell, "right")
-
-    @program
-    def skewed(
-        mine: ActorRef[Look | Set], other: ActorRef[Look | Set], n: int
-    ) -> Do[tuple[int | None, None], AskFailed]:
-        seen = yield from free_ask(other, Look())
-        yield from free_ask(mine, Set(n))
-        return seen or None, None
-
-    both = [
-        history.free_record((Get("right"), models.Put("left", 1)), skewed(left, right, 1)),
-        history.free_record((Get("left"), models.Put("right", 2)), skewed(right, left, 2)),
-    ]
-    sim.run(gather(both))
-    return history
-
-
-def test_write_skew_is_found_in_some_schedule() -> None:
-    def scenario(sim: Simulation) -> None:
-        report = serializable(transfer_of(sim))
-        assert report.ok, str(report)
-
-    failure = explore(scenario, 200).failure
-    assert failure is not None
-    assert "G2" in str(failure.error)
 
 
 def test_a_program_that_records_is_a_value() -> None:

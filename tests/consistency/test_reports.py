@@ -10,7 +10,6 @@ import pytest
 
 from effactor.consistency import (
     ANYTHING,
-    Append,
     History,
     Linearizability,
     Model,
@@ -18,7 +17,6 @@ from effactor.consistency import (
     diagram,
     linearizable,
     models,
-    serializable,
 )
 from effactor.consistency.models import Dequeue, Enqueue, Get, Put, Read, Write
 from effactor.errors import Undecided
@@ -256,66 +254,8 @@ def test_a_model_may_allow_several_outcomes() -> None:
             "read_only is true for 1 -> None, which changes the state 0",
             id="read only",
         ),
-        pytest.param(
-            lambda: serializable([Operation(0, "", Read(), 0, 1, "ok")]),
-            TypeError,
-            "must be a sequence of Get, Put and Append",
-            id="no transaction",
-        ),
-        pytest.param(
-            lambda: serializable([Operation(0, "", (Get("x"),), 0, 1, "ok", 3)]),
-            TypeError,
-            "must be a sequence with one item for each step, got 3",
-            id="no answers",
-        ),
-        pytest.param(
-            lambda: serializable([Operation(0, "", (Get("x"),), 0, 1, "ok", (1, 2))]),
-            ValueError,
-            "a transaction of 1 steps has a result of 2",
-            id="answers",
-        ),
-        pytest.param(
-            lambda: serializable([Operation(0, "", (Append("x", 1), Put("x", 2)), 0)]),
-            ValueError,
-            "the key 'x' is both appended to and put",
-            id="both",
-        ),
-        pytest.param(
-            lambda: serializable([Operation(0, "", (Append("x", 1), Append("x", 1)), 0)]),
-            ValueError,
-            "1 is appended to 'x' twice",
-            id="twice",
-        ),
-        pytest.param(
-            lambda: serializable(
-                [Operation(0, "", (Append("x", 1), Get("x")), 0, 1, "ok", (None, 1))]
-            ),
-            TypeError,
-            "the list of 'x' was read as 1",
-            id="no list",
-        ),
-        pytest.param(
-            lambda: serializable(
-                [Operation(0, "", (Put("x", 1),), 0, 1, "ok", (None,))], versions={"x": []}
-            ),
-            ValueError,
-            "versions of 'x' lack 1",
-            id="versions",
-        ),
     ],
 )
 def test_what_is_wrong_is_said_at_once(make: Any, error: type[Exception], words: str) -> None:
     with pytest.raises(error, match=words):
         make()
-
-
-def test_a_read_of_what_was_there_before_says_how_keys_begin() -> None:
-    history = History()
-    history.ok(history.invoke((Get("x"),)), [0])
-    assert "which no transaction wrote; the initial value of a key is None" in str(
-        serializable(history)
-    )
-    first = History()
-    first.ok(first.invoke((Put("x", 0),)), [None])
-    first.ok(first.invoke((Get("x"),)), [0])
-    assert serializable(first)

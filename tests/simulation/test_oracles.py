@@ -376,19 +376,6 @@ def test_a_check_that_gives_up_is_told_of_and_no_failure() -> None:
     assert simulate(scenario).unknown == ("the register",)
 
 
-def test_serializable_fails_with_the_anomaly() -> None:
-    def scenario(sim: Simulation) -> None:
-        history = sim.history
-        for client, key, other in (("a", "x", "y"), ("b", "y", "x")):
-            number = history.invoke([models.Get(other), models.Put(key, 1)], client=client)
-            history.ok(number, [None, None])
-        sim.serializable()
-
-    error = violation(scenario)
-    assert error.kind == "serializable"
-    assert "G2" in error.detail
-
-
 # ------------------------------------------------------------ wrong arguments
 
 

@@ -12,7 +12,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any
 
 from effactor.arguments import seconds
-from effactor.consistency import linearizable, serializable
+from effactor.consistency import linearizable
 from effactor.errors import Violation
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
@@ -29,7 +29,7 @@ from effactor_interpreters.simulation.scenario.properties import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable
 
     from effactor.actors.ref import ActorRef
     from effactor.consistency import History, Model
@@ -51,7 +51,7 @@ class Oracles:
         """Start without checks."""
         self._watched: list[Property] = []  # after each step
         self._finally: list[Property] = []  # at the end
-        self._histories: list[tuple[str, str, Callable[[], Any]]] = []
+        self._histories: list[tuple[str, Callable[[], Any]]] = []
         self._history: RecordedHistory | None = None
         self._spawned: set[str] = set()
         self._judged: Property | None = None  # that is being looked at
@@ -261,32 +261,7 @@ class Oracles:
         def judge() -> Any:
             return linearizable(found, model, partition=partition, limit=limit)
 
-        self._histories.append(("linearizable", label, judge))
-
-    def serializable(
-        self,
-        *,
-        history: History | None = None,
-        strict: bool = False,
-        versions: Mapping[Any, Sequence[Any]] | None = None,
-        limit: int = 100_000,
-        name: str | None = None,
-    ) -> None:
-        """Check at the end of the run that a history of transactions is serializable.
-
-        Args:
-            history: The history; None for `history` of this simulation.
-            strict: See `effactor.consistency.serializable`.
-            versions: See `effactor.consistency.serializable`.
-            limit: Largest number of configurations to explore, see `linearizable`.
-            name: The name of the check in reports.
-        """
-        found = self.history if history is None else history
-
-        def judge() -> Any:
-            return serializable(found, strict=strict, versions=versions, limit=limit)
-
-        self._histories.append(("serializable", name or "the transactions", judge))
+        self._histories.append((label, judge))
 
     # ------------------------------------------------------------ about the tests
 
@@ -385,12 +360,12 @@ class Oracles:
         """Check the properties of the end, and the histories, when everything has settled."""
         for found in self._finally:
             found.at_the_end(self._world)
-        for kind, name, judge in self._histories:
+        for name, judge in self._histories:
             report = judge()
             if report.verdict == "unknown":
                 self.unknown.append(name)
             elif not report.ok:
-                raise Violation(kind, name, self._world.steps, str(report))
+                raise Violation("linearizable", name, self._world.steps, str(report))
 
     @property
     def _judges_the_end(self) -> bool:
