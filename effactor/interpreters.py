@@ -53,7 +53,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
-    from effactor_interpreters.simulation.exploration.equivalence import Equivalence, equivalent
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
     from effactor_interpreters.simulation.exploration.replay import replay
     from effactor_interpreters.simulation.scenario.run import Run, simulate
@@ -71,7 +70,6 @@ __all__ = [
     "Channel",
     "ChatCompletions",
     "DeadLetter",
-    "Equivalence",
     "Event",
     "EventBus",
     "Failure",
@@ -105,7 +103,6 @@ __all__ = [
     "VirtualActorRegistry",
     "digest",
     "dry_run",
-    "equivalent",
     "explore",
     "handle_with_timeout",
     "process_batch",
@@ -129,7 +126,6 @@ _HOMES = {
     "Channel": "effactor_interpreters.runtime.streams.channel",
     "ChatCompletions": "effactor_interpreters.agents.models.chat_completions",
     "DeadLetter": "effactor_interpreters.runtime.messages.dead_letters",
-    "Equivalence": "effactor_interpreters.simulation.exploration.equivalence",
     "Event": "effactor_interpreters.apps.streams",
     "EventBus": "effactor_interpreters.messaging.event_bus",
     "Failure": "effactor_interpreters.simulation.exploration.explore",
@@ -163,7 +159,6 @@ _HOMES = {
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
     "digest": "effactor.traces.canonical",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
-    "equivalent": "effactor_interpreters.simulation.exploration.equivalence",
     "explore": "effactor_interpreters.simulation.exploration.explore",
     "handle_with_timeout": "effactor_interpreters.messaging.handling",
     "process_batch": "effactor_interpreters.messaging.handling",

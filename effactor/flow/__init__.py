@@ -1,7 +1,7 @@
 """Flows: workflows of several agents, as values.
 
 Belongs here: `Flow` and the functions that create flows; type checks (`checking`); the conversion
-of flows to programs (`semantics`); JSON and YAML (`serialization`); Mermaid and SVG (`pictures`).
+of flows to programs (`semantics`); JSON and YAML (`serialization`); Mermaid (`pictures`).
 Does not belong here: agents (see `effactor.agents`); mixtures of agents (`effactor.moa`).
 """
 
@@ -24,7 +24,6 @@ from effactor.flow.sources import agent, pure
 if TYPE_CHECKING:
     from effactor.flow.checking import Problem, check
     from effactor.flow.pictures.mermaid import to_mermaid
-    from effactor.flow.pictures.svg import to_svg
     from effactor.flow.serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
     from effactor.flow.serialization.names import Registry
     from effactor.flow.serialization.reading import from_dict
@@ -59,7 +58,6 @@ __all__ = [
     "to_dict",
     "to_json",
     "to_mermaid",
-    "to_svg",
     "to_yaml",
     "zip_all",
 ]
@@ -76,7 +74,6 @@ _HOMES = {
     "to_dict": "effactor.flow.serialization.writing",
     "to_json": "effactor.flow.serialization.json_yaml",
     "to_mermaid": "effactor.flow.pictures.mermaid",
-    "to_svg": "effactor.flow.pictures.svg",
     "to_yaml": "effactor.flow.serialization.json_yaml",
 }
 

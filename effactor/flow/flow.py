@@ -398,16 +398,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         return to_mermaid(self)
 
-    def to_svg(self) -> str:
-        """Draw this flow as SVG; see `effactor.flow.to_svg`."""
-        from effactor.flow.pictures.svg import to_svg
-
-        return to_svg(self)
-
-    def _repr_svg_(self) -> str:
-        """Show the picture where a notebook shows the value."""
-        return self.to_svg()
-
 
 # At the end, because these modules need `Flow`.
 from effactor.flow import (  # noqa: E402

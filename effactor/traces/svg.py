@@ -15,13 +15,11 @@ LETTER: Final = 7.3
 _STYLE: Final = """
 .effactor{color:#1f2937;background:#fff}
 .effactor text{font:12px ui-monospace,Menlo,Consolas,monospace;fill:currentColor}
-.effactor .b{fill:#eef2ff;stroke:#6366f1}.effactor .f{fill:#f3f4f6;stroke:#9ca3af}
-.effactor .m{fill:none;stroke:none}.effactor .l{fill:none;stroke:currentColor}
+.effactor .l{fill:none;stroke:currentColor}
 .effactor .d{fill:none;stroke:currentColor;stroke-dasharray:4 3}
 .effactor .g{fill:none;stroke:#9ca3af;stroke-dasharray:2 3}
 .effactor .c{fill:currentColor;opacity:.7}
-@media(prefers-color-scheme:dark){.effactor{color:#e5e7eb;background:#111827}
-.effactor .b{fill:#312e81}.effactor .f{fill:#1f2937}}
+@media(prefers-color-scheme:dark){.effactor{color:#e5e7eb;background:#111827}}
 """.replace("\n", "")
 
 _MARKER: Final = (

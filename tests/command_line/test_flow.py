@@ -105,7 +105,6 @@ def test_alone_it_prints_its_help(shell: Shell) -> None:
 def test_a_flow_is_drawn_and_written_in_other_forms(shell: Shell) -> None:
     draw = ("flow", "draw", "good.yaml", "--registry", "staff", "--format")
     assert 'n0(["Search"])' in shell.effactor(*draw, "mermaid").out
-    assert shell.effactor(*draw, "svg").out.startswith("<svg ")
     assert json.loads(shell.effactor(*draw, "json").out)["flow"] == [
         *("Search", {"map": "join"}, "Writer")
     ]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import reduce
 from typing import Any
-from xml.etree import ElementTree as ET
 
 import flows as known
 import pytest
@@ -20,7 +19,6 @@ from effactor.flow import (
     from_yaml,
     pure,
     to_mermaid,
-    to_svg,
     zip_all,
 )
 
@@ -31,8 +29,6 @@ NAMES = Registry(known)
 def test_every_flow_is_drawn_alike_from_all_forms(flow: Flow[Any, Any]) -> None:
     again = from_yaml(flow.to_yaml(NAMES), NAMES)
     assert to_mermaid(again) == to_mermaid(flow)
-    assert to_svg(again) == to_svg(flow)
-    assert ET.fromstring(to_svg(flow)).tag.endswith("svg")  # noqa: S314 - our own
     assert "unknown" not in to_mermaid(flow)
 
 
@@ -92,10 +88,8 @@ def test_labels_cannot_break_out() -> None:
 
     evil.__name__ = evil.__qualname__ = '"]; <script>&'
     flow = pure(evil)
-    assert "<script>" not in flow.to_svg()
+    assert "<script>" not in flow.to_mermaid()
     assert '"];' not in flow.to_mermaid().splitlines()[1][:-2]
-    in_a_notebook: Any = flow
-    assert in_a_notebook._repr_svg_() == flow.to_svg()
 
 
 def test_the_rest_of_a_long_flow_is_counted() -> None:
@@ -103,7 +97,6 @@ def test_the_rest_of_a_long_flow_is_counted() -> None:
     for _ in range(10_000):
         flow = flow.map(f)
     assert "9801 more steps" in flow.to_mermaid()
-    assert len(flow.to_svg()) < 100_000
 
 
 def _named(name: str) -> Flow[Any, Any]:
@@ -121,7 +114,6 @@ def test_a_chain_is_drawn_alike_however_it_nests(number: int) -> None:
     right = reduce(lambda some, one: one.flat_map(some), reversed(steps))
     assert left != right
     assert left.to_mermaid() == right.to_mermaid()
-    assert left.to_svg() == right.to_svg()
     assert "step13" in right.to_mermaid()
 
 
@@ -130,7 +122,6 @@ def test_a_part_that_stands_in_very_many_places_is_drawn_in_some(twice: str) -> 
     flow: Any = pure(f)
     for _ in range(200):
         flow = getattr(flow, twice)(flow)
-    assert len(flow.to_svg()) < 200_000
     assert flow.to_mermaid().count("-->") < 500
 
 
@@ -142,5 +133,3 @@ def test_only_flows_are_drawn() -> None:
     wrong: Any = F
     with pytest.raises(TypeError, match=r"to_mermaid: flow must be a Flow, .*write agent\(F\)"):
         to_mermaid(wrong)
-    with pytest.raises(TypeError, match=r"to_svg: flow must be a Flow, .*write agent\(F\)"):
-        to_svg(wrong)

@@ -28,7 +28,7 @@ from effactor import (
 )
 from effactor.consistency import models
 from effactor.errors import Violation
-from effactor.interpreters import equivalent, explore, replay, simulate
+from effactor.interpreters import explore, replay, simulate
 from effactor.testing import worlds
 
 if TYPE_CHECKING:
@@ -420,7 +420,6 @@ def test_a_limit_of_steps_is_a_number_from_one(steps: Any) -> None:
         ("simulate", lambda: simulate(scenario, max_steps=steps)),
         ("explore", lambda: explore(scenario, max_steps=steps)),
         ("replay", lambda: replay(scenario, simulate(scenario).token, max_steps=steps)),
-        ("equivalent", lambda: equivalent(scenario, scenario, max_steps=steps)),
         ("worlds", lambda: worlds(max_steps=steps)),
     ):
         with pytest.raises(ValueError, match=f"{where}: max_steps must be an integer >= 1, got"):

@@ -10,7 +10,6 @@ from IPython.core.formatters import DisplayFormatter
 from races import never_many
 
 from effactor import ActorRef, free_ask
-from effactor.flow import pure
 from effactor.interpreters import dry_run, explore, simulate
 
 PROGRAM = free_ask(ActorRef.at("/shop"), "<tea>")
@@ -24,13 +23,12 @@ VERDICT = explore(never_many, schedules=10)
         pytest.param(simulate(never_many), "Run", id="Run"),
         pytest.param(VERDICT, "Violation", id="Verdict"),
         pytest.param(VERDICT.failure, "Violation", id="Failure"),
-        pytest.param(pure(str.upper), "upper", id="Flow"),
     ],
 )
 def test_a_notebook_shows_a_value_without_a_network(value: Any, words: str) -> None:
     formatter: Any = DisplayFormatter()
     shown: dict[str, str] = formatter.format(value)[0]
-    page = shown.get("text/html") or shown["image/svg+xml"]
+    page = shown["text/html"]
     assert words in page.replace("&lt;", "<").replace("&gt;", ">")
     outside = page.replace("http://www.w3.org/2000/svg", "")
     assert not re.search(r"<script|<link|@import|\bsrc=|\bhref=|https?:", outside)

@@ -1,6 +1,6 @@
 # The same flow as in research.py. To check and draw it:
 #   effactor flow validate research.yaml --registry researchers
-#   effactor flow draw research.yaml --registry researchers --format svg > research.svg
+#   effactor flow draw research.yaml --registry researchers
 flow:
   - agent: Search
     timeout: 5

@@ -1,5 +1,1 @@
-"""Pictures of flows, as Mermaid and as SVG.
-
-Belongs here: the layout that all pictures share (`shapes`), and one module for each format. Does
-not belong here: pictures of runs (see `effactor.traces`).
-"""
+"""Pictures of flows: the layout (`shapes`) and its text for Mermaid (`mermaid`)."""

@@ -2,7 +2,7 @@
 
 A package imports at run time only from those below it. From the top:
 
-* `exploration`: many runs of a scenario: `explore`, `replay`, `equivalent`
+* `exploration`: many runs of a scenario: `explore`, `replay`
 * `shrinking`: the smallest failing run, and what its failure depends on
 * `scenario`: one run: `simulate`, `Simulation`, properties such as `always`
 * `reports`: a failure as text, as a sequence diagram, as an HTML page

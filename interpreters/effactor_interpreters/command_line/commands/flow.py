@@ -46,7 +46,7 @@ def flow(context: click.Context) -> None:
 
     \b
     effactor flow validate pipeline.yaml --registry shop.agents
-    effactor flow draw pipeline.yaml --registry shop.agents --format svg > pipeline.svg
+    effactor flow draw pipeline.yaml --registry shop.agents > pipeline.mmd
     effactor flow schema --registry shop.agents > flow.schema.json
     """  # noqa: D301 - \b is click's mark for lines to keep
     if context.invoked_subcommand is None:
@@ -82,14 +82,12 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
 @click.option(
     "--format",
     "form",
-    type=click.Choice(["mermaid", "svg", "yaml", "json"]),
+    type=click.Choice(["mermaid", "yaml", "json"]),
     default="mermaid",
     show_default=True,
     help="Output format.",
 )
-def draw(
-    file: Path, modules: tuple[str, ...], form: Literal["mermaid", "svg", "yaml", "json"]
-) -> int:
+def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", "json"]) -> int:
     """Draw a flow, or convert it to another format."""
     try:
         found = _read(file, modules, from_json if _is_json(file) else from_yaml)
@@ -102,7 +100,7 @@ def draw(
     elif form == "json":
         text = found.to_json(names)
     else:
-        text = found.to_svg() if form == "svg" else found.to_mermaid()
+        text = found.to_mermaid()
     console.document(text.rstrip("\n"))
     return FINE
 

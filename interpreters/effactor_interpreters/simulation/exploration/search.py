@@ -123,7 +123,6 @@ def search(
     wanted: Callable[[int], bool] | None = None,
     ran: Callable[[int, Run[Any]], object] | None = None,
     audit: Callable[[int, Run[Any], int], BaseException | None] | None = None,
-    stops: bool = True,
 ) -> Found:
     """Run what a strategy proposes, until a run fails or enough have passed.
 
@@ -138,7 +137,6 @@ def search(
         ran: Called with the number of each schedule that was run, and the run.
         audit: Called with the number of each schedule that passed, the run and its draw; says
             what is wrong with it after all.
-        stops: Whether the first failure ends the search.
 
     Returns:
         What was found. `runs` counts what was run here.
@@ -159,7 +157,7 @@ def search(
                 ran(number, run)
             if progress is not None:
                 progress(found.runs, found.steps)
-            if stops and run.error is not None and type(run.error) is not Redundant:
+            if run.error is not None and type(run.error) is not Redundant:
                 found.failing, found.draw = run, draw
                 break
             if audit is not None and run.error is None:
