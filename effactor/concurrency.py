@@ -10,7 +10,6 @@ The functions take programs and return a program::
 
 * `gather`, `traverse` and `zip_`: the results of all programs
 * `race`, `first_success` and `at_least`: the results of the first programs
-* `as_completed`: each result as soon as it is there
 * `Fiber`: a program in the background, started with `program.fork()`
 """
 
@@ -20,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from effactor.programs.concurrency.at_least import at_least
 from effactor.programs.concurrency.first_success import first_success
-from effactor.programs.concurrency.fork import Fiber, as_completed
+from effactor.programs.concurrency.fork import Fiber
 from effactor.programs.concurrency.parallel import Quorum, gather, never, traverse
 from effactor.programs.concurrency.race import race
 from effactor.programs.concurrency.zip import zip_
@@ -29,7 +28,6 @@ from effactor.public_names import public_names
 __all__ = [
     "Fiber",
     "Quorum",
-    "as_completed",
     "at_least",
     "first_success",
     "gather",

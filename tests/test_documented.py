@@ -34,7 +34,6 @@ from effactor import (
     Replies,
     Schedule,
     Semaphore,
-    State,
     Timer,
 )
 from effactor.agents import AgentActor, AgentRun, AgentSystem, TaskResult
@@ -48,7 +47,7 @@ ROOT = Path(__file__).parent.parent
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 CLASSES = (
-    *(Program, Schedule, Fiber, Timer, Deferred, Queue, Semaphore, State),
+    *(Program, Schedule, Fiber, Timer, Deferred, Queue, Semaphore),
     *(Actor, ActorContext, ActorRef, Cancellable, CancellationToken, Replies),
     *(Flow, AgentActor, AgentRun, AgentSystem, TaskResult, MoASystem),
 )

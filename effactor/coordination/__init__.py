@@ -11,11 +11,9 @@ Programs that run at the same time use a queue::
 * `Queue`: items from producers to consumers
 * `Semaphore`: limits how many programs do something at the same time
 * `Deferred`: a result that one program sets and others wait for
-* `State`: a variable of one run
 
-The first three are handles, compared by identity. The interpreter keeps their contents, so they are
-empty in every new system, simulation and dry run. Two states with the same fields are the same
-state.
+They are handles, compared by identity. The interpreter keeps their contents, so they are empty in
+every new system, simulation and dry run.
 
 Belongs here: these values, their operations, and their rules in `*_rules`.
 Does not belong here: how a program waits (see `effactor_interpreters.runtime.engine.concurrency`);
@@ -32,9 +30,8 @@ if TYPE_CHECKING:
     from effactor.coordination.deferred import Deferred
     from effactor.coordination.queue import Queue
     from effactor.coordination.semaphore import Semaphore
-    from effactor.coordination.state import State
 
-__all__ = ["Deferred", "Queue", "Semaphore", "State"]
+__all__ = ["Deferred", "Queue", "Semaphore"]
 
 if not TYPE_CHECKING:
     __getattr__, __dir__ = public_names(__name__, dict.fromkeys(__all__, "effactor"))

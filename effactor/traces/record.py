@@ -60,7 +60,7 @@ class Record:
         subject: The message, the reply, the failure, or the operation's argument: seconds for
             `sleep`, the mode for `stop`, the class or factory for `spawn`, the path for `lookup`,
             the message for `stash` and `unstashed`. For `call`, `log`, `schedule`, `become`,
-            `cancel` and `coordinate` (queues, deferreds, semaphores and states) it is the operation
+            `cancel` and `coordinate` (queues, deferreds and semaphores) it is the operation
             itself; for `now`, `random`, `uuid` and `unstash` the result; for `end` the `Exit`; for
             `restart` the exception that caused it.
         time: Seconds since the start of the run, on the run's own clock.

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from effactor import Deferred, Queue, Semaphore, State, pure
+from effactor import Deferred, Queue, Semaphore, pure
 from effactor.programs.operations.operation import Operation
 from effactor.programs.program import Program
 
@@ -43,17 +43,6 @@ def test_a_program_with_a_handle_inside_says_which_one_cannot_be_pickled() -> No
         pickle.dumps(Queue[int](name="jobs").put(1))
 
 
-def test_a_state_is_a_value() -> None:
-    one = State("visits", 0)
-    assert one == State("visits", 0)
-    assert one not in {State("visits", 1), State("other", 0), State("visits", 0, per="actor")}
-    assert pickle.loads(pickle.dumps(one)) == one
-    program = one.put(3).then(one.get())
-    assert pickle.loads(pickle.dumps(program)) == program
-    with pytest.raises(AttributeError):
-        one.name = "another"  # type: ignore[misc]  # pyright: ignore[reportAttributeAccessIssue]
-
-
 def test_reprs_and_names_show_no_addresses() -> None:
     unnamed: list[Any] = [Queue(), Deferred(), Semaphore(2)]
     assert [repr(value) for value in unnamed] == [
@@ -73,7 +62,6 @@ def test_reprs_and_names_show_no_addresses() -> None:
 jobs: Queue[int] = Queue(name="jobs")
 urgent: Queue[int] = Queue(order="priority")
 ready: Deferred[int, str] = Deferred(name="ready")
-visits = State("visits", 0)
 
 
 @pytest.mark.parametrize(
@@ -90,9 +78,6 @@ visits = State("visits", 0)
         (ready.fail("no"), "fail deferred 'ready' with 'no'"),
         (ready.is_done(), "see whether deferred 'ready' is done"),
         (Semaphore(2).available(), "count the permits of a semaphore"),
-        (visits.get(), "get state 'visits'"),
-        (visits.put(2), "put 2 into state 'visits'"),
-        (visits.modify(abs), "modify state 'visits' by abs"),
     ],
 )
 def test_operations_describe_themselves(operation: Program[Any, Any], text: str) -> None:
@@ -104,10 +89,8 @@ def test_operations_describe_themselves(operation: Program[Any, Any], text: str)
 any_queue: Any = Queue
 any_deferred: Any = Deferred
 any_semaphore: Any = Semaphore
-any_state: Any = State
 any_jobs: Any = jobs
 any_urgent: Any = urgent
-any_visits: Any = visits
 
 
 @pytest.mark.parametrize(
@@ -157,10 +140,6 @@ any_visits: Any = visits
         ),
         (lambda: any_urgent.put(1, "high"), TypeError, "priority must be a number, got 'high'"),
         (lambda: any_jobs.process(pure(1)), TypeError, "process: function must be a function"),
-        (lambda: any_state("", 0), ValueError, "State: name must be a non-empty string"),
-        (lambda: any_state("s", []), TypeError, r"State: initial must be hashable, got \[\]"),
-        (lambda: any_state("s", 0, per="run"), ValueError, "per must be .* got 'run'"),
-        (lambda: any_visits.modify(1), TypeError, "modify: function must be a function"),
     ],
 )
 def test_wrong_arguments_are_refused_where_they_are_given(

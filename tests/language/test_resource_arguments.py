@@ -1,4 +1,4 @@
-"""Wrong arguments of resources and forks: each message says what to do instead."""
+"""Wrong arguments of resources: each message says what to do instead."""
 
 # What a wrong call returns has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false
@@ -10,14 +10,13 @@ from typing import Any
 
 import pytest
 
-from effactor import Do, Program, acquire_release, as_completed, bracket, program, pure, scoped
+from effactor import Do, Program, acquire_release, bracket, program, pure, scoped
 
 # Wrong calls, and the type checkers need not say so again: tests/typing does.
 p: Any = pure(1)
 bracket_any: Any = bracket
 acquire_any: Any = acquire_release
 scoped_any: Any = scoped
-completed_any: Any = as_completed
 
 
 @program
@@ -33,7 +32,6 @@ def function(value: int) -> Program[int]:
 USE = "bracket: use must be a function that returns a program that uses the resource"
 RELEASE = "bracket: release must be a function that returns a program that releases the resource"
 LEFT = RELEASE.replace("bracket", "acquire_release")
-ONE = "as_completed: programs must be an iterable, got one Program; write as_completed([p, q])"
 CALLED = "got <function block> (call it: it is a function that returns a program)"
 
 
@@ -66,15 +64,6 @@ CALLED = "got <function block> (call it: it is a function that returns a program
             lambda: acquire_any(p, None),
             f"{LEFT}, got None",
         ),
-        (
-            lambda: completed_any(p),
-            ONE,
-        ),
-        (lambda: completed_any([p, 3]), "as_completed: programs[1] must be a Program, got 3"),
-        (
-            lambda: completed_any([block]),
-            f"as_completed: programs[0] must be a Program, {CALLED}",
-        ),
     ],
 )
 def test_a_wrong_argument_is_a_type_error_when_the_program_is_made(
@@ -83,15 +72,6 @@ def test_a_wrong_argument_is_a_type_error_when_the_program_is_made(
     with pytest.raises(TypeError) as caught:
         call()
     assert str(caught.value) == text
-
-
-def test_wrong_concurrency() -> None:
-    for wrong in ("2", 2.0, True):
-        with pytest.raises(TypeError, match="as_completed: concurrency must be"):
-            completed_any([p], concurrency=wrong)
-    for wrong in (0, -1):
-        with pytest.raises(ValueError, match="as_completed: concurrency must be"):
-            completed_any([p], concurrency=wrong)
 
 
 def test_what_use_or_release_returns_must_be_a_program() -> None:
@@ -106,7 +86,3 @@ def test_what_use_or_release_returns_must_be_a_program() -> None:
             TypeError, match=r"functions given to .* bracket and similar functions must return"
         ):
             run_free(value)
-
-
-def test_an_iterable_of_programs_may_be_a_generator() -> None:
-    assert as_completed(pure(n) for n in range(3)) == as_completed([pure(0), pure(1), pure(2)])

@@ -27,7 +27,6 @@ from effactor import (
     Free,
     Program,
     Quorum,
-    State,
     Succeeded,
     catch,
     fail,
@@ -358,11 +357,10 @@ def test_a_program_has_no_truth_before_it_has_run() -> None:
 
 
 def test_generic_values_may_be_made_with_their_types_written_out() -> None:
-    assert State[int]("n", 0) == State("n", 0)
     assert Succeeded[int](1) == Succeeded(1)
     assert FailedWith[str]("x") == FailedWith("x")
     assert Quorum[int, str]((1,), ()) == Quorum((1,), ())
-    assert pickle.loads(pickle.dumps(State[int]("n", 0))) == State("n", 0)
+    assert pickle.loads(pickle.dumps(Succeeded[int](1))) == Succeeded(1)
 
 
 def test_a_part_in_many_places_is_looked_at_once() -> None:

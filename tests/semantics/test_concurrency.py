@@ -27,7 +27,6 @@ from effactor import (
     Middleware,
     OneForOneStrategy,
     SendOptions,
-    State,
     StopPolicy,
     Terminated,
     become,
@@ -1015,8 +1014,7 @@ def test_become_counts_from_the_next_message_on(world: World) -> None:
     assert world.run(body) == ["new", "old", "new", "old"]
 
 
-def test_watch_and_timers_and_state_are_the_actor_s(world: World) -> None:
-    counter = State("counter", 0, per="actor")
+def test_watch_and_timers_are_the_actor_s(world: World) -> None:
     log = Log()
 
     async def body(system: ActorSystem) -> Any:
@@ -1045,22 +1043,16 @@ def test_watch_and_timers_and_state_are_the_actor_s(world: World) -> None:
         await ref.ask(Run(repeat))
         await asyncio.sleep(3.25)
         ticks = log.events.count("begin tick"), log.events.count("begin once")
-
-        def count(_hub: Hub) -> Any:
-            return counter.modify(lambda n: n + 1).then(free_sleep(1.0)).then(counter.get())
-
-        states = await asyncio.gather(*[ref.ask(Perform(count)) for _ in range(3)])
         await ref.stop()
         await ref.join()
         after = log.events.count("begin tick")
         await asyncio.sleep(5.0)
         assert log.events.count("begin tick") == after
-        return gone, ticks, states
+        return gone, ticks
 
-    gone, ticks, states = world.run(body)
+    gone, ticks = world.run(body)
     assert gone == {"a", "b"}
     assert ticks == (3, 1)
-    assert states[-1] == 3
 
 
 # ------------------------------------------------------------ time and cancellation

@@ -1,4 +1,4 @@
-"""What queues, deferreds, semaphores and states mean, in every world."""
+"""What queues, deferreds and semaphores mean, in every world."""
 
 from __future__ import annotations
 
@@ -19,15 +19,12 @@ from effactor import (
     Deadlock,
     Deferred,
     Died,
-    Directive,
     Do,
     FailedWith,
     Message,
-    OneForOneStrategy,
     Program,
     Queue,
     Semaphore,
-    State,
     Succeeded,
     fail,
     free_ask,
@@ -38,7 +35,6 @@ from effactor import (
     pure,
 )
 from effactor.interpreters import Simulation, simulate
-from effactor.programs.concurrency.parallel import gather
 from effactor.programs.concurrency.race import race
 from effactor.programs.concurrency.zip import zip_
 
@@ -570,145 +566,6 @@ def test_no_permit_is_lost_whenever_one_is_interrupted(world: World, when: int) 
     assert finished(world, body) == 3
 
 
-# ------------------------------------------------------------ states
-
-visits = State("visits", 0)
-seen = State("seen", 0, per="actor")
-
-
-def add_one(number: int) -> int:
-    return number + 1
-
-
-def test_a_state_begins_anew_in_each_run(world: World) -> None:
-    @program
-    def count() -> Do[list[int]]:
-        first = yield from visits.get()
-        yield from visits.put(10)
-        second = yield from visits.modify(add_one)
-        return [first, second, (yield from visits.get())]
-
-    async def body(system: ActorSystem) -> list[Any]:
-        return [await system.run_free(count()), await system.run_free(count())]
-
-    assert finished(world, body) == [[0, 11, 11], [0, 11, 11]]
-
-
-def test_outside_of_actors_the_run_is_the_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> list[int]:
-        twice = seen.modify(add_one).then(seen.modify(add_one))
-        return [await system.run_free(twice), await system.run_free(twice)]
-
-    assert finished(world, body) == [2, 2]
-
-
-def test_states_of_the_same_name_are_the_same_only_if_they_are_equal(world: World) -> None:
-    @program
-    def count() -> Do[list[int]]:
-        yield from State("visits", 0).put(1)
-        other = yield from State("visits", 5).get()
-        of_actor = yield from State("visits", 0, per="actor").get()
-        return [(yield from visits.get()), other, of_actor]
-
-    assert run(world, count()) == [1, 5, 0]
-
-
-def test_a_failure_or_a_defect_rolls_no_state_back(world: World) -> None:
-    @program
-    def count() -> Do[int]:
-        yield from visits.put(1).then(fail(Lost())).exit()
-        yield from visits.modify(lambda n: 1 // (n - 1)).exit()
-        return (yield from visits.get())
-
-    assert run(world, count()) == 1
-
-
-def test_a_function_that_makes_a_program_is_no_modification(world: World) -> None:
-    wrong: Any = pure
-    with pytest.raises(TypeError, match=r"modify: function must return the new value of state 'vi"):
-        run(world, visits.modify(wrong))
-
-
-@dataclass(frozen=True)
-class Visit(Message[tuple[int, int]]):
-    pass
-
-
-@dataclass(frozen=True)
-class Break(Message[None]):
-    pass
-
-
-class Counter(Actor[Visit | Break]):
-    """Counts visits in states of both kinds."""
-
-    @handler
-    @program
-    def visit(self, message: Visit) -> Do[tuple[int, int]]:
-        here = yield from visits.modify(add_one)
-        ever = yield from seen.modify(add_one)
-        return here, ever
-
-    @handler
-    def break_down(self, message: Break) -> None:
-        raise Lost
-
-
-def test_a_state_of_an_actor_lives_as_long_as_its_instance(world: World) -> None:
-    async def body(system: ActorSystem) -> list[Any]:
-        one, other = await system.spawn(Counter), await system.spawn(Counter)
-        before = [await one.ask(Visit()) for _ in range(3)]
-        elsewhere = await other.ask(Visit())
-        with pytest.raises(Lost):
-            await one.ask(Break())
-        return [before, elsewhere, await one.ask(Visit())]
-
-    assert finished(world, body) == [[(1, 1), (1, 2), (1, 3)], (1, 1), (1, 1)]
-
-
-def test_an_actor_that_resumes_after_an_error_keeps_its_states(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        keep = OneForOneStrategy(decider=lambda _error: Directive.RESUME)
-        system.strategy = keep
-        one = await system.spawn(Counter)
-        await one.ask(Visit())
-        with pytest.raises(Lost):
-            await one.ask(Break())
-        return await one.ask(Visit())
-
-    assert finished(world, body) == (1, 2)
-
-
-def test_a_program_run_inside_of_a_handler_has_the_states_of_its_actor(world: World) -> None:
-    class Runner(Actor[Visit]):
-        @handler
-        async def visit(self, message: Visit) -> tuple[int, int]:
-            first = await self.context.system.run_free(seen.modify(add_one))
-            second = await self.context.system.run_free(visits.modify(add_one))
-            return second, first
-
-    async def body(system: ActorSystem) -> list[Any]:
-        ref = await system.spawn(Runner)
-        return [await ref.ask(Visit()), await ref.ask(Visit())]
-
-    assert finished(world, body) == [(1, 1), (1, 2)]
-
-
-def test_branches_and_forks_share_the_state_of_their_run_and_a_failed_one_rolls_nothing_back(
-    world: World,
-) -> None:
-    @program
-    def count() -> Do[list[int]]:
-        lost = visits.modify(add_one).then(fail(Lost())).exit()
-        slow = free_sleep(0.1).then(visits.modify(add_one))
-        yield from gather([lost, slow, seen.put(5)])
-        fiber = yield from visits.modify(add_one).fork()
-        joined = yield from fiber.join()
-        return [joined, (yield from visits.get()), (yield from seen.get())]
-
-    assert run(world, count()) == [3, 3, 5]
-
-
 # ------------------------------------------------------------ races and timeouts
 
 
@@ -868,12 +725,12 @@ def test_a_simulation_that_waits_for_ever_says_for_what() -> None:
 
 def test_a_trace_has_what_is_done_with_queues_and_the_like() -> None:
     queue: Queue[int] = Queue(name="jobs")
-    run = simulate(queue.put(1).then(queue.get()).then(visits.put(2)))
+    run = simulate(queue.put(1).then(queue.get()).then(Deferred[int](name="ready").succeed(2)))
     said = [r.subject.describe() for r in run.trace.records if r.kind == "coordinate"]
     assert said == [
         "put 1 into queue 'jobs'",
         "get from queue 'jobs'",
-        "put 2 into state 'visits'",
+        "complete deferred 'ready' with 2",
     ]
     assert "put 1 into queue" in run.trace.to_mermaid()
     assert '"kind": "coordinate"' in run.trace.to_json()

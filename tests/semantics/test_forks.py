@@ -1,4 +1,4 @@
-"""Forks and results as they come, in every world."""
+"""Forks, in every world."""
 
 from __future__ import annotations
 
@@ -27,9 +27,8 @@ from effactor import (
     Interrupted,
     Message,
     Program,
-    State,
+    Semaphore,
     Succeeded,
-    as_completed,
     fail,
     free_ask,
     free_call,
@@ -43,7 +42,6 @@ from effactor import (
     perform,
     program,
     pure,
-    race,
     scoped,
 )
 from effactor.interpreters import (
@@ -320,39 +318,6 @@ def test_an_outcome_that_an_interrupt_took_from_its_joiner_is_not_lost(
         assert len(log) == int(others)
 
 
-@pytest.mark.parametrize("next_in_line", ["already waits", "comes later", "never comes"])
-def test_a_result_that_an_interrupt_took_is_the_next_ones(
-    world: World, caplog: pytest.LogCaptureFixture, next_in_line: str
-) -> None:
-    done: Deferred[None] = Deferred()
-
-    @program
-    def work() -> Do[None]:
-        handles: list[Fiber[Any, Any]] = []
-        killer = done.get().bind(lambda _: handles[0].interrupt())
-        yield from killer.fork()
-        first = free_sleep(1).then(done.succeed(None)).then(fail("bad"))
-        last: list[Program[Any]] = [never()] if next_in_line == "already waits" else []
-        following = yield from as_completed([first, *last])
-        handles.append((yield from following[0].exit().bind(say).fork()))
-        if next_in_line == "already waits":
-            yield from following[1].exit().bind(say).fork()
-        yield from free_sleep(2)
-        if next_in_line == "comes later" and not log:
-            yield from following[0].exit().bind(say)
-
-    assert run(world, scoped(work())) == Succeeded(None)
-    reported = "no program joined" in caplog.text
-    assert [*log, *(["reported"] if reported else [])] in (
-        [FailedWith("bad")],
-        ["reported"],
-    )
-    if next_in_line != "never comes":
-        assert not reported
-    elif world.name == "live":
-        assert reported
-
-
 def test_an_interrupt_that_comes_while_a_fork_runs_takes_effect_where_it_waits(
     world: World,
 ) -> None:
@@ -505,20 +470,14 @@ def test_forks_of_forks_end_from_the_inside(world: World) -> None:
 
 
 def test_a_chain_of_forks_takes_time_in_proportion_to_its_length() -> None:
-    cell = State("forks", 0)
-
     def lines_of(levels: int) -> int:
         """Count the lines of Python that a chain of so many forks takes."""
-        value: Program[Any, Any] = cell.get()
+        value: Program[Any, Any] = pure(0)
         for _ in range(levels):
-            value = cell.modify(_one_more).then(value).fork().bind(_join)
+            value = Semaphore(1).available().then(value).fork().bind(_join)
         return _lines(lambda: run_free(value))
 
     assert lines_of(400) < 2.2 * lines_of(200)
-
-
-def _one_more(count: int) -> int:
-    return count + 1
 
 
 def _join(fiber: Fiber[Any, Any]) -> Program[Any, Any]:
@@ -612,12 +571,10 @@ def test_a_fork_has_the_handlers_of_where_it_was_started(world: World) -> None:
     def work() -> Do[Any, Any, Any]:
         fork = free_sleep(1).then(perform(Sql("fork"))).fork()
         fiber = yield from handle(Sql)(lambda op: f"inner {op.text}")(fork)
-        results = as_completed([perform(Sql("first"))])
-        following = yield from handle(Sql)(lambda op: f"inner {op.text}")(results)
-        return [(yield from fiber.join()), (yield from following[0])]
+        return (yield from fiber.join())
 
     value = handle(Sql)(lambda op: f"outer {op.text}")(work())
-    assert run(world, value) == Succeeded(["inner fork", "inner first"])
+    assert run(world, value) == Succeeded("inner fork")
 
 
 def test_a_fork_is_the_same_actor(world: World) -> None:
@@ -699,171 +656,6 @@ def test_a_fork_ends_with_the_handler_that_started_it(world: World) -> None:
     assert log == ["fork ended", "answered"]
 
 
-# ------------------------------------------------------------ results as they come
-
-
-@program
-def taken(programs: list[Program[Any, Any]], concurrency: int | None = None) -> Do[list[Any]]:
-    exits: list[Any] = []
-    for following in (yield from as_completed(programs, concurrency)):
-        exits.append((yield from following.exit()))
-        log.append("took")
-    return exits
-
-
-def test_results_come_in_the_order_of_completion(world: World) -> None:
-    value = taken([after(3, "c"), after(1, "a"), free_sleep(2).then(fail("b"))])
-    assert run(world, value) == Succeeded([Succeeded("a"), FailedWith("b"), Succeeded("c")])
-    assert log == ["a", "took", "took", "c", "took"]
-
-
-def test_concurrency_limits_how_many_run_at_a_time(world: World) -> None:
-    running: list[int] = []
-    most: list[int] = []
-
-    @program
-    def one(number: int) -> Do[int]:
-        running.append(number)
-        most.append(len(running))
-        yield from free_sleep(1)
-        running.remove(number)
-        return number
-
-    value = taken([one(number) for number in range(7)], 3)
-    outcome = run(world, value)
-    assert sorted(exit_.value for exit_ in outcome.value) == list(range(7))
-    assert max(most) == 3
-
-
-def test_no_programs_give_no_results(world: World) -> None:
-    assert run(world, as_completed([])) == Succeeded(())
-
-
-def test_they_run_whether_or_not_their_results_are_taken(world: World) -> None:
-    value = as_completed([after(1, "one"), after(2, "two")]).then(free_sleep(5))
-    run(world, value.then(say("end")))
-    assert log == ["one", "two", "end"]
-
-
-def test_to_take_more_than_there_are_is_a_defect(world: World) -> None:
-    @program
-    def work() -> Do[Any]:
-        first, _ = yield from as_completed([pure(1), pure(2)])
-        answers = [(yield from first), (yield from first)]
-        assert sorted(answers) == [1, 2]
-        return (yield from first)
-
-    defect = run(world, work()).defect
-    assert str(defect) == "as_completed: all 2 results were already returned"
-
-
-def test_an_interrupt_while_taking_leaves_the_result_to_the_next(world: World) -> None:
-    @program
-    def work(pause: float) -> Do[Any]:
-        first, second = yield from as_completed([after(2, "one"), after(4, "two")])
-        # At 2 seconds the result and the time's end come together, in any order.
-        early: Any = yield from first.map(str).timeout(pause).exit()
-        rest: list[Any] = [] if isinstance(early, FailedWith) else [early.value]
-        rest.append((yield from second))
-        if len(rest) == 1:
-            rest.append((yield from first))
-        return rest
-
-    assert run(world, work(1)) == Succeeded(["one", "two"])
-    assert run(world, work(2)) == Succeeded(["one", "two"])
-
-
-def test_the_loser_of_a_race_to_take_gives_its_result_back(world: World) -> None:
-    @program
-    def work() -> Do[Any]:
-        first, second, third = yield from as_completed(
-            [free_sleep(1).then(pure(name)) for name in "abc"]
-        )
-        won = yield from race(first, second, third)
-        return [won, (yield from second), (yield from third)]
-
-    assert sorted(run(world, work()).value) == ["a", "b", "c"]
-
-
-def test_those_who_take_are_served_in_order(world: World) -> None:
-    @program
-    def work() -> Do[Any]:
-        nexts = yield from as_completed([after(2, "a"), after(3, "b"), after(4, "c")])
-        one, two, three = nexts
-        slow = yield from gather(
-            [free_sleep(0.3).then(one), free_sleep(0.2).then(two), free_sleep(0.1).then(three)]
-        )
-        return slow
-
-    assert run(world, work()) == Succeeded(["c", "b", "a"])
-
-
-def test_untaken_failures_are_logged_and_defects_are_the_scopes(
-    world: World, caplog: pytest.LogCaptureFixture
-) -> None:
-    results = as_completed([fail("untaken"), pure(1)])
-    assert run(world, scoped(results.then(free_sleep(1))).then(pure(2))) == Succeeded(2)
-    assert "no program joined" in caplog.text
-    caplog.clear()
-    results = as_completed([die("untaken"), fail("other")])
-    outcome = run(world, scoped(results.then(free_sleep(1))).then(pure(2)))
-    assert str(outcome.defect) == "untaken"
-    caplog.clear()
-    seen = taken([die("taken"), fail("taken")])
-    assert run(world, scoped(seen).map(len)) == Succeeded(2)
-    assert caplog.messages == []
-
-
-def test_results_taken_after_their_scope_are_those_that_came(world: World) -> None:
-    @program
-    def work() -> Do[Any]:
-        first, second = yield from scoped(
-            as_completed([after(1, "one"), after(5, "two")]).bind(
-                lambda them: free_sleep(2).then(pure(them))
-            )
-        )
-        answers: list[Any] = [(yield from first)]
-        answers.append((yield from second.exit()))
-        return answers
-
-    one, two = run(world, work()).value
-    assert one == "one"
-    assert isinstance(two.defect, FiberInterrupted)
-
-
-def test_who_waits_for_a_result_of_a_scope_that_ends_is_told(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        handles: list[Any] = []
-        start = as_completed([never()]).map(handles.extend)
-        task = asyncio.ensure_future(system.run_free(start.then(free_sleep(3))))
-        await asyncio.sleep(1)
-        outcome = await system.run_free(handles[0].exit())
-        await task
-        return outcome
-
-    assert isinstance(world.run(body).defect, FiberInterrupted)
-
-
-def test_the_end_of_the_scope_interrupts_what_runs_for_results(world: World) -> None:
-    slow = never().on_interrupt(say("interrupted"))
-    run(world, scoped(as_completed([slow, slow]).then(free_sleep(1))).then(say("after")))
-    assert log == ["interrupted", "interrupted", "after"]
-
-
-def test_taken_results_are_not_kept_by_the_scope() -> None:
-    @program
-    def work() -> Do[None]:
-        for _ in range(300):
-            for following in (yield from as_completed([pure(1), fail("seen")])):
-                yield from following.exit()
-        gc.collect()
-        sizes.append(sum(type(thing).__name__ == "Completions" for thing in gc.get_objects()))
-
-    sizes: list[int] = []
-    run_free(work())
-    assert sizes[0] <= 2
-
-
 # ------------------------------------------------------------ the simulator
 
 
@@ -915,8 +707,6 @@ def test_a_deadlock_names_the_fork_that_is_waited_for() -> None:
     five = firm.then(firm).then(firm).then(firm).then(firm).then(free_sleep(1))
     said = str(simulate(five).error)
     assert "waits for the end of 5 forks (lazy, lazy, lazy, ...)" in said
-    taking = simulate(as_completed([lazy()]).bind(lambda following: following[0])).error
-    assert "waits for the next of several results" in str(taking)
 
 
 def test_a_deadlock_of_forks_that_wait_for_each_other_or_in_a_long_chain_is_told() -> None:
@@ -1010,9 +800,6 @@ def tour(word: Any) -> Do[Any, Any, Any]:
     lazy = yield from never().fork()
     failing = yield from pause(1).then(fail("no")).fork()
     exits: list[Any] = [(yield from lazy.interrupt()), (yield from failing.wait())]
-    for following in (yield from as_completed([pause(4).then(pure(4)), pause(3).then(pure(3))])):
-        answer = yield from following
-        exits.append(answer)
     exits.append((yield from fiber.join()))
     exits.append((yield from lazy.join().exit()))
     return exits
@@ -1020,7 +807,7 @@ def tour(word: Any) -> Do[Any, Any, Any]:
 
 def test_forks_mean_the_same_in_every_interpreter(world: World) -> None:
     here: Any = run_free(tour("tea").exit())
-    assert here.value[:-1] == [Interrupted(), FailedWith("no"), 3, 4, "tea"]
+    assert here.value[:-1] == [Interrupted(), FailedWith("no"), "tea"]
     assert isinstance(here.value[-1].defect, FiberInterrupted)
     assert repr(run(world, tour("tea"))) == repr(here)
     assert repr(dry_run(tour("tea")).outcome) == repr(here)

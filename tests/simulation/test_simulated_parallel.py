@@ -19,7 +19,6 @@ from effactor import (
     Fiber,
     Message,
     Program,
-    as_completed,
     free_ask,
     free_call,
     free_now,
@@ -116,20 +115,6 @@ def test_the_branches_of_a_zip_overtake_each_other_where_replies_do() -> None:
 def test_a_timeout_beats_a_message_only_in_async_time() -> None:
     assert outcomes(timing_out, time="latency") == {"Succeeded"}
     assert outcomes(timing_out, time="async") == {"Succeeded", "Timeout"}
-
-
-def test_results_as_they_come_are_found_in_both_orders() -> None:
-    def scenario(sim: Simulation) -> Any:
-        a, b = sim.spawn(Echo, "a"), sim.spawn(Echo, "b")
-
-        @program
-        def in_order() -> Do[tuple[str, ...], AskFailed]:
-            first, second = yield from as_completed([free_ask(r, Get()) for r in (a, b)])
-            return (yield from first), (yield from second)
-
-        return sim.run(in_order())
-
-    assert outcomes(scenario) == {("a", "b"), ("b", "a")}
 
 
 @pytest.mark.parametrize("scenario", [racing, gathering_of_two, timing_out])

@@ -13,7 +13,6 @@ from effactor import (
     Program,
     Queue,
     Semaphore,
-    State,
     fail,
     perform,
     program,
@@ -65,22 +64,10 @@ assert_type(three.with_permits(2)(job(1)), Program[str, NoStock, Sql])
 assert_type(job(1).pipe(three.with_permits(2)), Program[str, NoStock, Sql])
 three.with_permits(job(1))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
-visits = State("visits", 0)
-assert_type(visits, State[int])
-names = State[tuple[str, ...]]("names", (), per="actor")
-assert_type(names.get(), Program[tuple[str, ...]])
-assert_type(visits.put(1), Program[None])
-assert_type(visits.modify(lambda n: n + 1), Program[int])
-visits.put("1")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-visits.modify(str)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-State("visits", 0, per="run")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-State("visits", 0, "actor")  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
-
 
 @program
 def in_a_block() -> Do[str, NoStock]:
     number = yield from queue.get()
     assert_type(number, int)
     assert_type((yield from ready.get()), int)
-    assert_type((yield from visits.modify(abs)), int)
     return str(number)

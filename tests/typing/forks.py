@@ -15,7 +15,6 @@ from effactor import (
     Fiber,
     Program,
     Timeout,
-    as_completed,
     fail,
     free_ask,
     gather,
@@ -80,26 +79,3 @@ def work() -> Do[int, AskFailed | NoStock, Sql]:
 def undeclared() -> Do[int]:
     fiber = yield from get.fork()
     return (yield from fiber.join())  # type: ignore[misc]  # pyright: ignore[reportReturnType]
-
-
-# ------------------------------------------------------------ results as they come
-
-assert_type(as_completed([get, get]), Program[tuple[Program[int, AskFailed], ...]])
-assert_type(as_completed([query]), Program[tuple[Program[list[str]], ...], Never, Sql])
-assert_type(as_completed([pure(1)], 4), Program[tuple[Program[int], ...]])
-assert_type(as_completed([pure(1)], concurrency=4), Program[tuple[Program[int], ...]])
-
-
-@program
-def results() -> Do[list[int], AskFailed]:
-    answers: list[int] = []
-    for following in (yield from as_completed([get, get])):
-        answer = yield from following
-        assert_type(answer, int)
-        answers.append(answer)
-    return answers
-
-
-as_completed(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-as_completed([1])  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-as_completed([get], "2")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

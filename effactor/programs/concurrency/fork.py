@@ -4,21 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Generic, Never, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
-from effactor.programs import structure
-from effactor.programs.concurrency.parallel import check_concurrency, collected
 from effactor.programs.operations.operation import Operation
 from effactor.programs.program import A_co, E_co, F_co, Program
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor.programs.exits import Exit
-
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
 
 
 @final
@@ -129,60 +121,3 @@ class InterruptFiber(Operation[A_co]):
     @override
     def describe(self) -> str:
         return f"interrupt the fork {self.fiber.name}"
-
-
-@final
-class AsCompleted(Program[A_co, E_co, F_co]):
-    """Start *programs* and return a program for each result, in order of completion."""
-
-    __slots__ = ("concurrency", "programs")
-
-    def __init__(
-        self, programs: tuple[Program[Any, Any, Any], ...], concurrency: int | None
-    ) -> None:
-        """Store the fields."""
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
-        self.concurrency: int | None = concurrency
-
-
-@final
-class NextCompleted(Operation[A_co, E_co]):
-    """Wait for the next result of the programs that *completions* collects."""
-
-    __slots__ = ("completions",)
-
-    def __init__(self, completions: Any) -> None:
-        """Keep the interpreter's own collection."""
-        self.completions: Any = completions
-
-    @override
-    def describe(self) -> str:
-        return "wait for the next of several results"
-
-
-def as_completed(
-    programs: Iterable[Program[A, E, F]], concurrency: int | None = None
-) -> Program[tuple[Program[A, E], ...], Never, F]:
-    """Start programs and iterate over their results in order of completion.
-
-    In a do-block::
-
-        for following in (yield from as_completed(programs)): result = yield from following
-
-    Args:
-        programs: The programs. They run in a fork. Programs that still run at the end of the scope
-            are interrupted.
-        concurrency: The maximum number of programs that run at the same time; None for no limit.
-
-    Returns:
-        A program that returns a list with one program for each result. Each of them waits for the
-        next completed program and ends with its result, failure or defect.
-
-    Raises:
-        TypeError: If *programs* are not programs, or *concurrency* is not an integer.
-        ValueError: If *concurrency* is less than 1.
-    """
-    made = collected("as_completed", "programs", programs)
-    structure.all_programs("as_completed", "programs", made)
-    check_concurrency("as_completed", concurrency)
-    return AsCompleted(made, concurrency)

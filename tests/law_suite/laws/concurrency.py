@@ -10,7 +10,6 @@ from effactor import (
     Queue,
     Quorum,
     Timeout,
-    as_completed,
     at_least,
     fail,
     first_success,
@@ -249,20 +248,6 @@ def a_scope_raises_the_defects_of_its_forks(same: Same, p: AnyProgram, a: Any) -
     dying = pure(a).map(Raises("dying"))
     forked = dying.ensure(ended.succeed(None)).fork()
     same(scoped(forked.then(ended.get()).then(p.exit())), p.exit().then(dying))
-
-
-@law("concurrency", "the one result of as_completed([p]) ~ p")
-def as_completed_of_one_program_returns_its_result(same: Same, p: AnyProgram) -> None:
-    same(scoped(as_completed([p]).bind(lambda results: results[0])), p)
-
-
-@law("concurrency", "as_completed of sleeps: their order", needs_time=True)
-def as_completed_returns_results_in_the_order_of_completion(same: Same, ns: list[int]) -> None:
-    # No two at the same time: an interpreter may then choose which comes first.
-    seconds = list(dict.fromkeys(ns))
-    sleeping = [free_sleep(n).then(pure(n)) for n in seconds]
-    taking = as_completed(sleeping).bind(lambda results: in_turn(parts=results))
-    same(scoped(taking), pure(sorted(seconds)))
 
 
 # ------------------------------------------------------------ what is given and not taken

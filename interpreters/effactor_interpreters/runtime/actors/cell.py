@@ -538,14 +538,6 @@ class Cell(TaskProtocol, FiberOwner):
 
     # ------------------------------------------------------------ fibers it owns
 
-    @property
-    def states(self) -> dict[Any, Any]:
-        """The values of the `State` cells that are kept per actor."""
-        cold_state = self.cold_state
-        if cold_state.states is None:
-            cold_state.states = {}
-        return cold_state.states
-
     def run_fiber(self, fiber: Fiber) -> None:
         """Let a program that runs as this actor go on now; after a crash, never."""
         state = self.state
@@ -656,7 +648,6 @@ class Cell(TaskProtocol, FiberOwner):
                 f"{quoted(factory)} returned an actor that is already spawned; it must return a "
                 "new actor"
             )
-        self.cold_state.states = None
         self.adopt(actor)
 
 

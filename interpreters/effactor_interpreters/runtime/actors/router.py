@@ -169,11 +169,6 @@ class HandlerSlot(Routee):
     def is_alive(self) -> bool:
         return self.router.front.is_alive
 
-    @property
-    @override
-    def states(self) -> dict[Any, Any]:
-        return self.router.front.states
-
     @override
     def crashed(self, error: BaseException) -> None:
         self.state = STOPPED

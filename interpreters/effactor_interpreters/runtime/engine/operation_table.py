@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor.programs.effects.effect import Perform
-from effactor_interpreters.runtime.engine.concurrency.as_completed import COMPLETIONS
 from effactor_interpreters.runtime.engine.concurrency.coordination import COORDINATION
 from effactor_interpreters.runtime.engine.concurrency.forks import FORKS
 from effactor_interpreters.runtime.engine.concurrency.parallel import PARALLEL
@@ -22,7 +21,6 @@ ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     **PARALLEL,
     **TIMEOUTS,
     **FORKS,
-    **COMPLETIONS,
     **COORDINATION,
     **STREAM_FORKS,
     Perform: perform_effect,

@@ -50,7 +50,6 @@ class VirtualOwner:
     """Owns the fibers of one program."""
 
     description = "run_free(program, handlers)"
-    states: None = None
 
     def __init__(self) -> None:
         self.nanoseconds: int = 0  # since the run began

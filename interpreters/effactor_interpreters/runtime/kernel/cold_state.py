@@ -48,7 +48,6 @@ class ColdState:
     grace_timer: Timer | None = None  # ends a cancelled handler that goes on all the same
     configuration: Configuration | None = None  # what the actor has beyond the default
     recovery_made: Recovery | None = None  # None before the first failure
-    states: dict[Any, Any] | None = None  # of the `State` cells that are kept per actor
     watches: Watches | None = None  # whom it watches, and who watches it
     # In a simulation, the event since which it takes messages again, because a shutdown has ended
     # its work; else 0.

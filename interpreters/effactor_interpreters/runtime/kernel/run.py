@@ -117,8 +117,7 @@ class Run(FiberOwner):
 
     # ------------------------------------------------------------ owner of the fiber
 
-    # No actor keeps states for it, and it handles no messages.
-    states: None = None
+    # It handles no messages.
     cold_state_made: None = None
 
     def run_fiber(self, fiber: Fiber) -> None:

@@ -1,4 +1,4 @@
-"""Queues, semaphores, deferreds and states: what their operations do in every interpreter.
+"""Queues, semaphores and deferreds: what their operations do in every interpreter.
 
 `effactor.coordination` has the rules of who is served when; here the fibers wait.
 A fiber that is interrupted leaves its waiting line. What it was given already is
@@ -18,10 +18,7 @@ from effactor.coordination.semaphore import (
     SemaphoreRelease,
     counted,
 )
-from effactor.coordination.state import StateGet, StateModify, StatePut
 from effactor.programs.exits import FailedWith
-from effactor.programs.structure import is_program
-from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.engine.concurrency.wait_queues import Waiting, settle
 from effactor_interpreters.runtime.engine.fibers.signals import OperationFailed
 
@@ -32,7 +29,6 @@ if TYPE_CHECKING:
     from effactor.coordination.items import Entry
     from effactor.coordination.queue_rules import QueueRules
     from effactor.coordination.semaphore_rules import SemaphoreRules
-    from effactor.coordination.state import State
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
 
 
@@ -164,52 +160,6 @@ def semaphore_release(operation: SemaphoreRelease, fiber: Fiber) -> None:
     settle(rules)
 
 
-# ------------------------------------------------------------ states
-
-
-def _kept(state: State[Any], fiber: Fiber) -> dict[State[Any], Any]:
-    """Return where the state is kept: with the actor, or with the run's first fiber."""
-    if state.per == "actor":
-        of_actor: dict[State[Any], Any] | None = fiber.owner.states
-        if of_actor is not None:
-            return of_actor
-    if fiber.states is None:
-        # Those of the first fiber, from the nearest ancestor that has them: branches may be
-        # nested deeply.
-        above = fiber
-        while above.states is None and above.parent is not None:
-            above = above.parent
-        if above.states is None:
-            above.states = {}
-        fiber.states = above.states
-    return fiber.states
-
-
-def state_get(operation: StateGet[Any], fiber: Fiber) -> Any:
-    """Read the state."""
-    state = operation.state
-    return _kept(state, fiber).get(state, state.initial)
-
-
-def state_put(operation: StatePut, fiber: Fiber) -> None:
-    """Change the state."""
-    _kept(operation.state, fiber)[operation.state] = operation.value
-
-
-def state_modify(operation: StateModify[Any], fiber: Fiber) -> Any:
-    """Change the state to what the function makes of it."""
-    state, kept = operation.state, _kept(operation.state, fiber)
-    value = operation.function(kept.get(state, state.initial))
-    if is_program(value):
-        msg = (
-            f"modify: function must return the new value of {state.describe()}, got "
-            f"{quoted(value)}; to run a program, first get the state, and then put the new value"
-        )
-        raise TypeError(msg)
-    kept[state] = value
-    return value
-
-
 COORDINATION: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     DeferredGet: deferred_get,
     DeferredComplete: deferred_complete,
@@ -222,7 +172,4 @@ COORDINATION: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     SemaphoreAcquire: semaphore_acquire,
     SemaphoreRelease: semaphore_release,
     SemaphoreAvailable: lambda o, fiber: fiber.owner.coordination.of(o.semaphore).available,
-    StateGet: state_get,
-    StatePut: state_put,
-    StateModify: state_modify,
 }

@@ -87,14 +87,14 @@ class Forked(Member):
 
     @override
     def unseen(self) -> list[tuple[int, Any]]:
-        return [] if self._seen else ended_badly(self.fiber.outcome)
+        return [] if self._seen else _ended_badly(self.fiber.outcome)
 
     @override
     def fibers(self) -> Sequence[Fiber]:
         return (self.fiber,)
 
 
-def ended_badly(outcome: Exit[Any, Any] | None) -> list[tuple[int, Any]]:
+def _ended_badly(outcome: Exit[Any, Any] | None) -> list[tuple[int, Any]]:
     """List the failure or defect of an exit: one entry, or none."""
     if isinstance(outcome, FailedWith):
         return [(FAILURE, outcome.error)]

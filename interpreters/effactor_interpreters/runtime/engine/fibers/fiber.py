@@ -136,7 +136,6 @@ class Fiber:
         "pending",
         "scope",
         "spawn_scope",
-        "states",
         "table",
         "within",
     )
@@ -160,7 +159,6 @@ class Fiber:
         self.interrupted: bool = False
         self.overtaken: list[BaseException] | None = None  # defects that an interrupt has replaced
         self.masked: int = 0  # in how many uninterruptible programs it is
-        self.states: dict[Any, Any] | None = None  # of its run, shared by all its fibers
         self._serial: int | None = None
         self._resumption: tuple[int, Any] = (SUCCESS, None)
 
