@@ -22,8 +22,7 @@ __all__ = [
     "DeadLetter",
     "Delivered",
     "Dropped",
-    "Event",
-    "HandlerFailed",
+    "HandlerRaised",
     "MessageEvent",
     "Replied",
     "Restarted",
@@ -31,13 +30,14 @@ __all__ = [
     "SpawnFailed",
     "Started",
     "Stopped",
+    "SystemEvent",
 ]
 
 if not TYPE_CHECKING:
     __getattr__, __dir__ = public_names(__name__)
 
 
-class Event:
+class SystemEvent:
     """Base class of events.
 
     Attributes:
@@ -58,7 +58,7 @@ class Event:
         return f"<{type(self).__name__} {self.target} at {self.at:g}>"
 
 
-class MessageEvent(Event):
+class MessageEvent(SystemEvent):
     """Base class of events of messages.
 
     Attributes:
@@ -138,7 +138,7 @@ class Replied(MessageEvent):
 
 
 @final
-class HandlerFailed(MessageEvent):
+class HandlerRaised(MessageEvent):
     """A handler raised an exception.
 
     Attributes:
@@ -173,7 +173,7 @@ class Dropped(MessageEvent):
         self.error: BaseException = error
 
 
-class ActorEvent(Event):
+class ActorEvent(SystemEvent):
     """Base class of events of actors."""
 
     __slots__ = ("_target",)

@@ -13,7 +13,7 @@ from effactor.public_names import public_names
 if TYPE_CHECKING:
     from effactor.faults import Faults
     from effactor.traces.canonical import digest
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor.traces.trace import Trace
     from effactor_interpreters.agents.models.chat_completions import ChatCompletions
     from effactor_interpreters.agents.models.langchain import LangChainModel
@@ -82,7 +82,6 @@ __all__ = [
     "QueueMessage",
     "QueuedOrchestrator",
     "RateLimitMiddleware",
-    "Record",
     "RedisBroker",
     "RedisMailbox",
     "RedisModel",
@@ -99,6 +98,7 @@ __all__ = [
     "Timing",
     "TimingMiddleware",
     "Trace",
+    "TraceRecord",
     "Verdict",
     "VirtualActorRegistry",
     "digest",
@@ -138,7 +138,7 @@ _HOMES = {
     "QueueMessage": "effactor_interpreters.messaging.message_queue",
     "QueuedOrchestrator": "effactor_interpreters.messaging.orchestrators",
     "RateLimitMiddleware": "effactor_interpreters.runtime.middleware.rate_limit",
-    "Record": "effactor.traces.record",
+    "TraceRecord": "effactor.traces.record",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
     "RedisMailbox": "effactor_interpreters.remote.mailbox.redis_mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",

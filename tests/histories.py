@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
 
-from effactor.consistency import History, Model, Operation, models
+from effactor.consistency import History, Model, RecordedOperation, models
 from effactor.consistency.models import (
     Add,
     CompareAndSet,
@@ -126,7 +126,7 @@ def true_histories(
     return history
 
 
-def orders(operations: Sequence[Operation]) -> Iterator[tuple[Operation, ...]]:
+def orders(operations: Sequence[RecordedOperation]) -> Iterator[tuple[RecordedOperation, ...]]:
     """Make every order that real time allows, with any of the unknown left out."""
     if not any(o.outcome == "ok" for o in operations):
         yield ()
@@ -137,7 +137,7 @@ def orders(operations: Sequence[Operation]) -> Iterator[tuple[Operation, ...]]:
                 yield (first, *order)
 
 
-def keeps_time(order: Iterable[Operation]) -> bool:
+def keeps_time(order: Iterable[RecordedOperation]) -> bool:
     """Tell whether no operation comes after one that began when it had ended."""
     latest = -1
     for operation in order:
@@ -147,7 +147,7 @@ def keeps_time(order: Iterable[Operation]) -> bool:
     return True
 
 
-def explains(model: Model[Any], order: Iterable[Operation]) -> bool:
+def explains(model: Model[Any], order: Iterable[RecordedOperation]) -> bool:
     """Tell whether a model allows what these operations answered, in this order."""
     states = [model.initial]
     for operation in order:
@@ -160,6 +160,6 @@ def explains(model: Model[Any], order: Iterable[Operation]) -> bool:
     return bool(states)
 
 
-def slowly_linearizable(operations: Sequence[Operation], model: Model[Any]) -> bool:
+def slowly_linearizable(operations: Sequence[RecordedOperation], model: Model[Any]) -> bool:
     """Try all orders."""
     return any(explains(model, order) for order in orders(operations))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from effactor.agents.agent import AgentActor
 from effactor.agents.card import AgentCard
 from effactor.agents.events import StreamEvent, StreamItem, StreamResult, TaskEvent
-from effactor.agents.models import ChatMessage, Model, ModelAgent
+from effactor.agents.models import ChatMessage, LanguageModel, ModelAgent
 from effactor.agents.task import Assignment, Task, TaskResult, TaskStatus
 from effactor.public_names import public_names
 
@@ -31,7 +31,7 @@ __all__ = [
     "ChatCompletions",
     "ChatMessage",
     "LangChainModel",
-    "Model",
+    "LanguageModel",
     "ModelAgent",
     "StreamEvent",
     "StreamItem",

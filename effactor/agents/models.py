@@ -43,7 +43,7 @@ class ChatMessage:
             raise TypeError(msg)
 
 
-class Model(Protocol):
+class LanguageModel(Protocol):
     """The protocol of language models."""
 
     def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
@@ -64,13 +64,13 @@ class ModelAgent(AgentActor[str, str]):
     Subscribers of its task get each part of the reply as a chunk.
     """
 
-    model: Model | None = None
+    model: LanguageModel | None = None
     """The model, for all agents of the class."""
 
     system_prompt: str = ""
     """The system message before the input; may be empty."""
 
-    def __init__(self, model: Model | None = None) -> None:
+    def __init__(self, model: LanguageModel | None = None) -> None:
         """Create an agent.
 
         Args:

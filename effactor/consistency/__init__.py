@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from effactor.consistency import models
 from effactor.consistency.diagram import diagram
-from effactor.consistency.history import History, Operation
+from effactor.consistency.history import History, RecordedOperation
 from effactor.consistency.linearizability import Linearizability, linearizable
 from effactor.consistency.model import ANYTHING, IfTold, Model
 from effactor.consistency.report import Report
@@ -28,7 +28,7 @@ __all__ = [
     "IfTold",
     "Linearizability",
     "Model",
-    "Operation",
+    "RecordedOperation",
     "Report",
     "diagram",
     "linearizable",

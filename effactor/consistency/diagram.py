@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from effactor.consistency.history import Operation
+    from effactor.consistency.history import RecordedOperation
 
 _WIDTH: Final = 48
 _LABEL: Final = 34
 _NAME: Final = 16
 
 
-def diagram(operations: Sequence[Operation], notes: Mapping[int, str] | None = None) -> str:
+def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | None = None) -> str:
     """Draw operations as lines from their beginning to their end.
 
     Time is the order of the records: columns are not to scale. An operation of unknown
@@ -58,7 +58,7 @@ def _cut(text: str, length: int) -> str:
     return text if len(text) <= length else text[: length - 3] + "..."
 
 
-def duration(operation: Operation) -> str:
+def duration(operation: RecordedOperation) -> str:
     """Return the duration of an operation as text, if it is known.
 
     Args:

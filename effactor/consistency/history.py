@@ -34,7 +34,7 @@ R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True)
-class Operation:
+class RecordedOperation:
     """One operation of a history.
 
     Attributes:
@@ -90,18 +90,18 @@ class History:
             msg = f"History: clock must be a function that returns seconds, got {quoted(clock)}"
             raise TypeError(msg)
         self._clock: Callable[[], float] | None = clock
-        self._operations: list[Operation] = []
+        self._operations: list[RecordedOperation] = []
         self._records: int = 0
 
     @property
-    def operations(self) -> tuple[Operation, ...]:
+    def operations(self) -> tuple[RecordedOperation, ...]:
         """The operations so far, in order of start."""
         return tuple(self._operations)
 
     def __len__(self) -> int:
         return len(self._operations)
 
-    def __iter__(self) -> Iterator[Operation]:
+    def __iter__(self) -> Iterator[RecordedOperation]:
         return iter(self.operations)
 
     # ------------------------------------------------------------ by hand
@@ -120,7 +120,7 @@ class History:
         number = len(self._operations)
         began_at = self._now(at)
         self._operations.append(
-            Operation(number, client, operation, self._records, began_at=began_at)
+            RecordedOperation(number, client, operation, self._records, began_at=began_at)
         )
         self._records += 1
         return number

@@ -22,7 +22,7 @@ from effactor.traces.quoting import quoted
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence
 
-    from effactor.consistency.history import History, Operation
+    from effactor.consistency.history import History, RecordedOperation
     from effactor.consistency.model import Partition
 
 LIMIT: Final = 1_000_000
@@ -52,10 +52,10 @@ class Linearizability(Report):
 
     model: str
     parts: int
-    order: tuple[Operation, ...] = ()
+    order: tuple[RecordedOperation, ...] = ()
     part: Hashable = None
-    stuck: Operation | None = None
-    prefix: tuple[Operation, ...] = ()
+    stuck: RecordedOperation | None = None
+    prefix: tuple[RecordedOperation, ...] = ()
     dead_ends: tuple[DeadEnd, ...] = ()
     _answers: tuple[str, ...] = field(default=(), repr=False)
 
@@ -98,7 +98,7 @@ class Linearizability(Report):
         lines += ["", diagram(shown, {self.stuck.number: "<- not explained"})]
         return "\n".join(lines)
 
-    def _near(self, stuck: Operation) -> tuple[Operation, ...]:
+    def _near(self, stuck: RecordedOperation) -> tuple[RecordedOperation, ...]:
         """Choose what to draw: what overlaps the operation, then what came last before."""
         order = max((end.order for end in self.dead_ends), key=len, default=())
         placed = {operation.number for operation in order}
@@ -114,7 +114,7 @@ class Linearizability(Report):
 
 
 def linearizable(
-    history: History | Iterable[Operation],
+    history: History | Iterable[RecordedOperation],
     model: Model[Any],
     *,
     partition: Partition | None = None,
@@ -154,7 +154,7 @@ def linearizable(
     _ = count("linearizable", "limit", limit)
     parts = _parts(judged, partition or model.partition)
     explored = 0
-    order: list[Operation] = []
+    order: list[RecordedOperation] = []
     undecided: tuple[Hashable, Found] | None = None
     for key, part in parts:
         if explored >= limit and explored:
@@ -176,17 +176,17 @@ def linearizable(
 
 def _report(
     verdict: Verdict,
-    judged: Sequence[Operation],
+    judged: Sequence[RecordedOperation],
     explored: int,
     limit: int,
     model: Model[Any],
-    parts: Sequence[tuple[Hashable, Sequence[Operation]]],
+    parts: Sequence[tuple[Hashable, Sequence[RecordedOperation]]],
     key: Hashable,
     found: Found,
-    part: Sequence[Operation],
+    part: Sequence[RecordedOperation],
 ) -> Linearizability:
     stuck = found.stuck
-    prefix: tuple[Operation, ...] = ()
+    prefix: tuple[RecordedOperation, ...] = ()
     answers: tuple[str, ...] = ()
     if stuck is not None and verdict == "violated":
         end = _ended(stuck)
@@ -208,12 +208,12 @@ def _report(
 
 
 def _parts(
-    operations: Sequence[Operation], partition: Partition | None
-) -> list[tuple[Hashable, list[Operation]]]:
+    operations: Sequence[RecordedOperation], partition: Partition | None
+) -> list[tuple[Hashable, list[RecordedOperation]]]:
     """Divide operations by key, smallest part first: cheap verdicts come before hard ones."""
     if partition is None:
         return [(None, list(operations))]
-    parts: dict[Hashable, list[Operation]] = {}
+    parts: dict[Hashable, list[RecordedOperation]] = {}
     for operation in operations:
         key = partition(operation.value)
         check_hashable("linearizable", "the key that partition returns", key)
@@ -221,7 +221,9 @@ def _parts(
     return sorted(parts.items(), key=lambda item: len(item[1]))
 
 
-def _answers(model: Model[Any], stuck: Operation, dead_ends: Sequence[DeadEnd]) -> list[str]:
+def _answers(
+    model: Model[Any], stuck: RecordedOperation, dead_ends: Sequence[DeadEnd]
+) -> list[str]:
     """Describe for each state the result that the operation would have."""
     lines: list[str] = []
     for end in dead_ends[:_STATES]:
@@ -242,12 +244,12 @@ def _answers(model: Model[Any], stuck: Operation, dead_ends: Sequence[DeadEnd]) 
     return lines
 
 
-def _ended(operation: Operation) -> float:
+def _ended(operation: RecordedOperation) -> float:
     if operation.outcome != "ok" or operation.end is None:
         return float("inf")
     return operation.end
 
 
-def _called(operation: Operation) -> str:
+def _called(operation: RecordedOperation) -> str:
     by = f" by {operation.client}" if operation.client else ""
     return f"{operation}{by}{duration(operation)}"

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.consistency.history import History, Operation
+from effactor.consistency.history import History, RecordedOperation
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
 
-def operations_of(where: str, history: History | Iterable[Operation]) -> list[Operation]:
+def operations_of(
+    where: str, history: History | Iterable[RecordedOperation]
+) -> list[RecordedOperation]:
     """List the operations that may have taken effect, in order of beginning.
 
     Args:
@@ -34,7 +36,7 @@ def operations_of(where: str, history: History | Iterable[Operation]) -> list[Op
         operations = [given]
     numbers: set[int] = set()
     for operation in operations:
-        if not isinstance(operation, Operation):
+        if not isinstance(operation, RecordedOperation):
             msg = f"{where}: history must be a History or operations, got {quoted(operation)}"
             raise TypeError(msg)
         if operation.outcome == "ok" and (operation.end is None or operation.end < operation.begin):

@@ -25,13 +25,13 @@ from effactor.traces.quoting import quoted
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator, Sequence
 
-    from effactor.consistency.history import Operation
+    from effactor.consistency.history import RecordedOperation
     from effactor.consistency.model import Model
 
 Answer = Literal["ok", "violated", "unknown"]
 
 # The operations ordered so far, last one first: (operation, the ones before) or None.
-Path = tuple["Operation", Any] | None
+Path = tuple["RecordedOperation", Any] | None
 
 _DEAD_ENDS: Final = 64
 
@@ -45,7 +45,7 @@ class DeadEnd:
         state: The model's state after them.
     """
 
-    order: tuple[Operation, ...]
+    order: tuple[RecordedOperation, ...]
     state: Hashable
 
 
@@ -64,13 +64,13 @@ class Found:
     """
 
     verdict: Answer
-    order: tuple[Operation, ...]
+    order: tuple[RecordedOperation, ...]
     configurations: int
-    stuck: Operation | None = None
+    stuck: RecordedOperation | None = None
     dead_ends: tuple[DeadEnd, ...] = ()
 
 
-def search(operations: Sequence[Operation], model: Model[Any], limit: int) -> Found:
+def search(operations: Sequence[RecordedOperation], model: Model[Any], limit: int) -> Found:
     """Look for an order of operations that a model allows.
 
     Args:
@@ -92,9 +92,9 @@ def search(operations: Sequence[Operation], model: Model[Any], limit: int) -> Fo
 class _Search:
     """The records of one history, linked, and what is needed to take operations out."""
 
-    def __init__(self, operations: Sequence[Operation], model: Model[Any]) -> None:
+    def __init__(self, operations: Sequence[RecordedOperation], model: Model[Any]) -> None:
         self.model: Model[Any] = model
-        records: list[tuple[int, bool, Operation]] = []
+        records: list[tuple[int, bool, RecordedOperation]] = []
         for operation in operations:
             records.append((operation.begin, False, operation))
             if operation.outcome == "ok":
@@ -102,7 +102,7 @@ class _Search:
                 records.append((operation.end, True, operation))
         # At equal times beginnings come first: then the operations overlap.
         records.sort(key=lambda record: record[:2])
-        self.records: list[tuple[int, bool, Operation]] = records
+        self.records: list[tuple[int, bool, RecordedOperation]] = records
         # The list is a ring through one record more, which is before the first one.
         size = len(records)
         self.next: list[int] = [*range(1, size + 1), 0]
@@ -239,7 +239,7 @@ class _Search:
         operation = self.records[stuck][2] if stuck >= 0 else None
         return Found("unknown", (), explored, operation, self._dead_ends(blocked))
 
-    def _not_read_only(self, operation: Operation, state: object) -> None:
+    def _not_read_only(self, operation: RecordedOperation, state: object) -> None:
         msg = (
             f"{self.model!r}: read_only is true for {operation}, which changes "
             f"the state {quoted(state)}; the verdict would be wrong"
@@ -249,7 +249,7 @@ class _Search:
     @staticmethod
     def _dead_ends(blocked: list[tuple[Path, Any]]) -> tuple[DeadEnd, ...]:
         """Keep one path to each state: the first that orders the most operations."""
-        best: dict[Any, tuple[Operation, ...]] = {}
+        best: dict[Any, tuple[RecordedOperation, ...]] = {}
         for path, state in blocked:
             order = _listed(path)
             if len(order) > len(best.get(state, ())) or state not in best:
@@ -257,8 +257,8 @@ class _Search:
         return tuple(DeadEnd(order, state) for state, order in best.items())
 
 
-def _listed(path: Path) -> tuple[Operation, ...]:
-    order: list[Operation] = []
+def _listed(path: Path) -> tuple[RecordedOperation, ...]:
+    order: list[RecordedOperation] = []
     while path is not None:
         operation, path = path
         order.append(operation)

@@ -30,7 +30,7 @@ from effactor.traces.quoting import class_of, without_addresses
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 Path = tuple[int, ...]  # identities of the containers that a value is inside of
 Writer = Callable[[Any, Path], str]
@@ -63,7 +63,7 @@ def canonical(value: object) -> str:
     return _write(value, ())
 
 
-def digest(records: Iterable[Record], *more: str) -> str:
+def digest(records: Iterable[TraceRecord], *more: str) -> str:
     """Reduce a trace to a fingerprint.
 
     Args:

@@ -13,7 +13,7 @@ from effactor.traces.wording import sentence
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _ROWS: Final = 200
 _ROW: Final = 26.0
@@ -36,7 +36,7 @@ def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
     return {"text/plain": text, "text/html": picture or shown}
 
 
-def sequence(records: Sequence[Record]) -> str:
+def sequence(records: Sequence[TraceRecord]) -> str:
     """Draw records as a sequence diagram.
 
     Args:
@@ -74,7 +74,7 @@ def sequence(records: Sequence[Record]) -> str:
     return f'<div style="overflow-x:auto">{picture(width, bottom + _EDGE, parts)}</div>'
 
 
-def _ends(record: Record) -> tuple[str, str]:
+def _ends(record: TraceRecord) -> tuple[str, str]:
     """Return the participants between which a record is drawn."""
     if record.kind == "crash":
         return record.target, record.target

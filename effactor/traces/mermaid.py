@@ -16,7 +16,7 @@ from effactor.traces.wording import made_by, sentence, shown
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _HARMLESS: Final = frozenset(" .,/()[]='_-?!*|")
 _WIDTH: Final = 60  # of a text, in characters before they are escaped
@@ -39,7 +39,7 @@ ARROWS: Final = {
 """The kinds of records that go from one participant to another, with Mermaid's arrows."""
 
 
-def to_mermaid(records: Iterable[Record], marks: Mapping[int, str] | None = None) -> str:
+def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None = None) -> str:
     """Draw records as a Mermaid sequence diagram.
 
     Args:
@@ -83,7 +83,7 @@ def to_mermaid(records: Iterable[Record], marks: Mapping[int, str] | None = None
     return "\n".join(["sequenceDiagram", *heads, *steps])
 
 
-def label(record: Record) -> str:
+def label(record: TraceRecord) -> str:
     """Return the label of an arrow.
 
     Args:

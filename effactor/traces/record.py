@@ -1,4 +1,4 @@
-"""`Record`: one event of a trace."""
+"""`TraceRecord`: one event of a trace."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ Kind = Literal[
 
 
 @dataclass(frozen=True, slots=True)
-class Record:
+class TraceRecord:
     """One event of a trace.
 
     Attributes:

@@ -11,14 +11,14 @@ from effactor.traces.wording import seconds, sentence
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _WIDTH: Final = 160  # of a line, without its branches
 
 _OUTCOMES: Final = frozenset({"reply", "started", "failure"})
 
 
-def to_text(records: Sequence[Record]) -> str:
+def to_text(records: Sequence[TraceRecord]) -> str:
     """Write records as a tree.
 
     Args:
@@ -38,12 +38,12 @@ def to_text(records: Sequence[Record]) -> str:
     return "\n".join([title, *branches(_lines(records, lone=lone))])
 
 
-def _lines(records: Iterable[Record], *, lone: bool) -> list[tuple[int, str]]:
+def _lines(records: Iterable[TraceRecord], *, lone: bool) -> list[tuple[int, str]]:
     """Return depth and text of each line."""
     lines: list[tuple[int, str]] = []
     inside: tuple[str, ...] = ()
     clock = 0.0
-    before: Record | None = None
+    before: TraceRecord | None = None
     for r in records:
         common = 0
         while common < min(len(inside), len(r.within)) and inside[common] == r.within[common]:
@@ -65,7 +65,7 @@ def _lines(records: Iterable[Record], *, lone: bool) -> list[tuple[int, str]]:
     return lines
 
 
-def _answers(before: Record | None, record: Record) -> bool:
+def _answers(before: TraceRecord | None, record: TraceRecord) -> bool:
     """Return whether *record* is the outcome of the operation right before it."""
     return (
         before is not None

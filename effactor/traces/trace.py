@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor.programs.exits import Exit
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -28,14 +28,14 @@ class Trace:
             programs.
     """
 
-    records: tuple[Record, ...]
+    records: tuple[TraceRecord, ...]
     outcome: Exit[Any, Any] | None = None
 
     def __len__(self) -> int:
         """Count the records."""
         return len(self.records)
 
-    def __iter__(self) -> Iterator[Record]:
+    def __iter__(self) -> Iterator[TraceRecord]:
         """Iterate over the records in order."""
         return iter(self.records)
 

@@ -13,7 +13,7 @@ from effactor.traces.fields import shown_fields
 from effactor.traces.quoting import class_of, error_text, one_line, quoted
 
 if TYPE_CHECKING:
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _ENDINGS: Final[tuple[tuple[type[Any], str, str], ...]] = (
     (Succeeded, "returns", "value"),
@@ -61,7 +61,7 @@ def brief(value: object, width: int = 60) -> str:
     return one_line(f"{type(value).__name__}({inside})", width)
 
 
-def sentence(record: Record) -> str:
+def sentence(record: TraceRecord) -> str:
     """Describe a record in words, without its source.
 
     Args:

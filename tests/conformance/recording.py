@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 FORMAT: Final = 1
 
-_KINDS: Final[dict[type[events.Event], str]] = {
+_KINDS: Final[dict[type[events.SystemEvent], str]] = {
     events.Delivered: "delivered",
     events.Replied: "replied",
-    events.HandlerFailed: "failed",
+    events.HandlerRaised: "failed",
     events.Dropped: "dropped",
     events.Started: "started",
     events.SpawnFailed: "spawn failed",

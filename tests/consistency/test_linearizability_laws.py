@@ -16,12 +16,12 @@ from histories import (
 from hypothesis import given, note, settings
 from hypothesis import strategies as st
 
-from effactor.consistency import History, Model, Operation, linearizable
+from effactor.consistency import History, Model, RecordedOperation, linearizable
 
 each_object = pytest.mark.parametrize("name", sorted(OBJECTS))
 
 
-def judged(history: History) -> list[Operation]:
+def judged(history: History) -> list[RecordedOperation]:
     return [operation for operation in history if operation.outcome != "fail"]
 
 

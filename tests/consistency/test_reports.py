@@ -13,7 +13,7 @@ from effactor.consistency import (
     History,
     Linearizability,
     Model,
-    Operation,
+    RecordedOperation,
     diagram,
     linearizable,
     models,
@@ -198,14 +198,17 @@ def test_a_model_may_allow_several_outcomes() -> None:
             id="partition",
         ),
         pytest.param(
-            lambda: linearizable([Operation(0, "", Read(), 5, 4, "ok")], models.register()),
+            lambda: linearizable([RecordedOperation(0, "", Read(), 5, 4, "ok")], models.register()),
             ValueError,
             "ends before it begins",
             id="times",
         ),
         pytest.param(
             lambda: linearizable(
-                [Operation(0, "", Read(), 0, 1, "ok"), Operation(0, "", Read(), 2, 3, "ok")],
+                [
+                    RecordedOperation(0, "", Read(), 0, 1, "ok"),
+                    RecordedOperation(0, "", Read(), 2, 3, "ok"),
+                ],
                 models.register(),
             ),
             ValueError,
@@ -213,13 +216,17 @@ def test_a_model_may_allow_several_outcomes() -> None:
             id="numbers",
         ),
         pytest.param(
-            lambda: linearizable([Operation(0, "", Get("x"), 0, 1, "ok")], models.register()),
+            lambda: linearizable(
+                [RecordedOperation(0, "", Get("x"), 0, 1, "ok")], models.register()
+            ),
             TypeError,
             "models.register: cannot apply Get",
             id="operation",
         ),
         pytest.param(
-            lambda: linearizable([Operation(0, "", Read(), 0, 1, "ok")], models.key_value()),
+            lambda: linearizable(
+                [RecordedOperation(0, "", Read(), 0, 1, "ok")], models.key_value()
+            ),
             TypeError,
             "models.key_value: cannot apply Read",
             id="partitioned operation",
@@ -238,7 +245,7 @@ def test_a_model_may_allow_several_outcomes() -> None:
         ),
         pytest.param(
             lambda: linearizable(
-                [Operation(0, "", 1, 0, 1, "ok")],
+                [RecordedOperation(0, "", 1, 0, 1, "ok")],
                 Model[Any]((), lambda state, op: ([*state, op], None), name="list"),
             ),
             TypeError,
@@ -247,7 +254,7 @@ def test_a_model_may_allow_several_outcomes() -> None:
         ),
         pytest.param(
             lambda: linearizable(
-                [Operation(0, "", 1, 0, 1, "ok")],
+                [RecordedOperation(0, "", 1, 0, 1, "ok")],
                 Model(0, lambda state, op: (op, None), read_only=lambda op, result: True),
             ),
             ValueError,

@@ -50,7 +50,7 @@ from effactor import (
     pure,
 )
 from effactor.traces.canonical import digest
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor_interpreters.dry_run import recorder
 from effactor_interpreters.dry_run.interpreter import dry_run
 
@@ -98,7 +98,7 @@ SHELF: ActorRef[Any] = ActorRef.at("/inventory")
 ME = "/shopping#1"
 
 
-def kinds(records: tuple[Record, ...]) -> list[str]:
+def kinds(records: tuple[TraceRecord, ...]) -> list[str]:
     return [r.kind for r in records]
 
 
@@ -121,7 +121,7 @@ def test_every_operation_is_recorded_in_order_with_its_answer() -> None:
         text = yield from free_call(load, 42)
         return me.path + text
 
-    r: Any = Record
+    r: Any = TraceRecord
     now = datetime(2000, 1, 1, 0, 0, 1, 500_000, tzinfo=UTC)
     expected = [
         r(1, "ask", ME, "/inventory", Reserve("tea")),

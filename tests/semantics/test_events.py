@@ -41,8 +41,7 @@ from effactor.events import (
     DeadLetter,
     Delivered,
     Dropped,
-    Event,
-    HandlerFailed,
+    HandlerRaised,
     MessageEvent,
     Replied,
     Restarted,
@@ -50,6 +49,7 @@ from effactor.events import (
     SpawnFailed,
     Started,
     Stopped,
+    SystemEvent,
 )
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -91,7 +91,7 @@ class FreeWorker(Actor[Job]):
         return message.what
 
 
-def of(seen: list[Any], *kinds: type[Event]) -> list[Any]:
+def of(seen: list[Any], *kinds: type[SystemEvent]) -> list[Any]:
     return [event for event in seen if isinstance(event, kinds)]
 
 
@@ -99,7 +99,7 @@ def names(seen: list[Any]) -> list[str]:
     return [type(event).__name__ for event in seen]
 
 
-def ignore(_event: Event) -> None:
+def ignore(_event: SystemEvent) -> None:
     """Listen, and do nothing."""
 
 
@@ -179,7 +179,7 @@ def test_every_message_ends_once(world: World) -> None:
         await quiet()
         sent = Counter(event.span for event in of(seen, Sent))
         assert set(sent.values()) == {1}
-        ends = Counter(event.span for event in of(seen, Replied, HandlerFailed, Dropped))
+        ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
         assert ends == sent, sent - ends
         begun = Counter(event.span for event in of(seen, Delivered))
         assert set(begun.values()) == {1}
@@ -207,7 +207,7 @@ def test_a_message_that_waits_for_room_ends_once(world: World) -> None:
         assert Counter(map(type, ends)) == {type(None): 1, ActorStopped: 4}
         await quiet()
         sent = Counter(event.span for event in of(seen, Sent))
-        ended = Counter(event.span for event in of(seen, Replied, HandlerFailed, Dropped))
+        ended = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
         assert len(sent) == 6
         assert ended == sent, sent - ended
         assert len(of(seen, DeadLetter)) == 1
@@ -241,7 +241,7 @@ def test_a_tell_that_would_wait_for_ever_ends_once(world: World) -> None:
             await ref.ask(1.0)
         await quiet()
         sent = Counter(event.span for event in of(seen, Sent))
-        ends = Counter(event.span for event in of(seen, Replied, HandlerFailed, Dropped))
+        ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
         assert ends == sent, sent - ends
 
     world.run(body)
@@ -312,7 +312,7 @@ def test_a_crash_tells_of_stops_and_of_no_failure() -> None:
         with pytest.raises(ActorStopped):
             await asked
         assert [event.target for event in of(seen, Stopped)] == ["/worker"]
-        assert of(seen, HandlerFailed) == []
+        assert of(seen, HandlerRaised) == []
 
     assert explore(scenario, schedules=10).ok
 
@@ -656,10 +656,10 @@ def test_listeners_may_come_and_go_while_they_are_told(world: World) -> None:
         ref = await system.spawn(Worker)
         heard: list[str] = []
 
-        def late(event: Event) -> None:
+        def late(event: SystemEvent) -> None:
             heard.append(f"late {type(event).__name__}")
 
-        def first(event: Event) -> None:
+        def first(event: SystemEvent) -> None:
             heard.append(f"first {type(event).__name__}")
             if isinstance(event, Sent):
                 second.cancel()
@@ -680,7 +680,7 @@ def test_a_listener_may_send(world: World) -> None:
         log: list[Any] = []
         notes = await system.spawn(lambda: Notes(log), "notes")
         ref = await system.spawn(Worker)
-        system.events.subscribe(lambda event: notes.tell_nowait(Note(event.span)), HandlerFailed)
+        system.events.subscribe(lambda event: notes.tell_nowait(Note(event.span)), HandlerRaised)
         with pytest.raises(ValueError, match="x"):
             await ref.ask(Job(ValueError("x")))
         await quiet()

@@ -600,7 +600,7 @@ def test_what_looks_like_the_end_of_a_coroutine_completes_its_ask(
     async def body(system: ActorSystem) -> Any:
         seen: list[Any] = []
         if how == "heard":
-            system.events.subscribe(seen.append, events.HandlerFailed)
+            system.events.subscribe(seen.append, events.HandlerRaised)
         mailbox = MemoryMailbox(5) if how == "bounded" else None
         ref = await system.spawn(actor, mailbox=mailbox, reentrant=how == "reentrant")
         with pytest.raises(RuntimeError, match=r"raised (StopIteration|GeneratorExit)"):

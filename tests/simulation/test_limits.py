@@ -27,7 +27,7 @@ from effactor import (
     program,
     pure,
 )
-from effactor.events import Event
+from effactor.events import SystemEvent
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 
 if TYPE_CHECKING:
@@ -167,7 +167,7 @@ def test_two_timers_fire_in_the_order_of_their_deadlines_in_every_schedule() -> 
 @pytest.mark.parametrize("listening", [False, True])
 def test_telling_a_stopped_actor_is_an_event_where_somebody_listens(listening: bool) -> None:
     def scenario(sim: Simulation) -> int:
-        heard: list[Event] = []
+        heard: list[SystemEvent] = []
         log = sim.spawn(Log, "log")
         if listening:
             sim.system.events.subscribe(heard.append)

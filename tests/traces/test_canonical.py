@@ -26,7 +26,7 @@ from typing_extensions import override
 from effactor import ActorRef, HandlerFailed, Message, free_ask, program, pure
 from effactor.programs.do import Do
 from effactor.traces.canonical import canonical, digest
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor.traces.trace import Trace
 
 
@@ -226,7 +226,7 @@ def test_a_text_is_a_line_of_ascii(value: Any) -> None:
 
 
 def trace(*subjects: object) -> Trace:
-    return Trace(tuple(Record(n, "ask", "/a", "/b", s) for n, s in enumerate(subjects, 1)))
+    return Trace(tuple(TraceRecord(n, "ask", "/a", "/b", s) for n, s in enumerate(subjects, 1)))
 
 
 def test_a_digest_is_sixteen_hexadecimal_digits() -> None:
@@ -241,17 +241,17 @@ def test_equal_traces_have_equal_digests() -> None:
 @pytest.mark.parametrize(
     "other",
     [
-        Record(2, "ask", "/a", "/b", 1),
-        Record(1, "tell", "/a", "/b", 1),
-        Record(1, "ask", "/c", "/b", 1),
-        Record(1, "ask", "/a", "/c", 1),
-        Record(1, "ask", "/a", "/b", 2),
-        Record(1, "ask", "/a", "/b", 1, 0.5),
-        Record(1, "ask", "/a", "/b", 1, 0.0, ("x",)),
+        TraceRecord(2, "ask", "/a", "/b", 1),
+        TraceRecord(1, "tell", "/a", "/b", 1),
+        TraceRecord(1, "ask", "/c", "/b", 1),
+        TraceRecord(1, "ask", "/a", "/c", 1),
+        TraceRecord(1, "ask", "/a", "/b", 2),
+        TraceRecord(1, "ask", "/a", "/b", 1, 0.5),
+        TraceRecord(1, "ask", "/a", "/b", 1, 0.0, ("x",)),
     ],
 )
-def test_every_part_of_a_record_is_in_the_digest(other: Record) -> None:
-    assert digest([Record(1, "ask", "/a", "/b", 1)]) != digest([other])
+def test_every_part_of_a_record_is_in_the_digest(other: TraceRecord) -> None:
+    assert digest([TraceRecord(1, "ask", "/a", "/b", 1)]) != digest([other])
 
 
 def test_more_text_is_in_the_digest() -> None:
@@ -262,14 +262,14 @@ DIGESTING = """
 from dataclasses import dataclass
 from effactor import free_ask, ActorRef
 from effactor.traces.canonical import canonical, digest
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 class Silent: pass
 @dataclass(frozen=True)
 class Tags:
     tags: frozenset
 subject = [Tags(frozenset("abcdefgh")), {"x", "y", "z"}, Silent(), lambda: 1, free_ask(
     ActorRef.at("/a"), Tags(frozenset("ijk")))]
-print(canonical(subject), digest([Record(1, "ask", "/a", "/b", subject)]))
+print(canonical(subject), digest([TraceRecord(1, "ask", "/a", "/b", subject)]))
 """
 
 

@@ -37,7 +37,7 @@ from effactor import (
 from effactor.traces.as_json import jsonable
 from effactor.traces.mermaid import escaped, to_mermaid
 from effactor.traces.quoting import one_line
-from effactor.traces.record import Kind, Record
+from effactor.traces.record import Kind, TraceRecord
 from effactor.traces.trace import Trace
 from effactor.traces.wording import sentence, shown
 
@@ -91,9 +91,9 @@ def load(number: int) -> str:
 ME, SHELF, TILL = "/checkout#1", "/inventory", "/till"
 
 
-def records(*events: tuple[Any, ...]) -> tuple[Record, ...]:
+def records(*events: tuple[Any, ...]) -> tuple[TraceRecord, ...]:
     """Number (kind, source, target, subject, time, within)."""
-    return tuple(Record(n, *event) for n, event in enumerate(events, 1))
+    return tuple(TraceRecord(n, *event) for n, event in enumerate(events, 1))
 
 
 EVERYTHING = records(
@@ -378,10 +378,11 @@ def test_equal_traces_give_equal_json() -> None:
 
 
 SHOWING = """
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor.traces.trace import Trace
 class Silent: pass
-trace = Trace((Record(1, "tell", "/a", "/b", [{"x", "y", "z"}, Silent(), frozenset("abcdefgh")]),))
+subject = [{"x", "y", "z"}, Silent(), frozenset("abcdefgh")]
+trace = Trace((TraceRecord(1, "tell", "/a", "/b", subject),))
 print(trace, trace.to_mermaid(), trace.to_json())
 """
 

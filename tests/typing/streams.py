@@ -22,7 +22,7 @@ from effactor import (
     program,
     pure,
 )
-from effactor.events import Event, HandlerFailed, Replied
+from effactor.events import HandlerRaised, Replied, SystemEvent
 from effactor.interpreters import ActorSystem
 
 
@@ -94,20 +94,20 @@ class Reader(Actor[Size]):
         return len([page async for page in self.context.stream(Book, Read())])
 
 
-def listens(event: Event) -> None:
+def listens(event: SystemEvent) -> None:
     assert_type(event.at, float)
     assert_type(event.target, str)
     match event:
         case Replied(reply=reply):
             assert_type(reply, Any)
             assert_type(event.parent, int | None)
-        case HandlerFailed(error=error):
+        case HandlerRaised(error=error):
             assert_type(error, BaseException)
         case _:
             pass
 
 
 def systems(system: ActorSystem) -> None:
-    with system.events.subscribe(listens, Replied, HandlerFailed) as subscription:
+    with system.events.subscribe(listens, Replied, HandlerRaised) as subscription:
         subscription.cancel()
     system.events.subscribe(listens, int)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

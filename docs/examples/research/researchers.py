@@ -8,7 +8,7 @@ from pathlib import Path
 from typing_extensions import override
 
 from corpus import Corpus, Passage
-from effactor.agents import AgentActor, AgentCard, Model, ModelAgent, Task
+from effactor.agents import AgentActor, AgentCard, LanguageModel, ModelAgent, Task
 from effactor.errors import LoopExhausted
 from effactor.flow import Continue, Done
 from stand_in import StandIn
@@ -49,7 +49,7 @@ class Search(AgentActor[str, Draft]):
 class Assistant(ModelAgent):
     """Base class of the agents that use the language model. `research.py --endpoint` changes it."""
 
-    model: Model | None = StandIn()
+    model: LanguageModel | None = StandIn()
 
 
 class Author(Assistant):

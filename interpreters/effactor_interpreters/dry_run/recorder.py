@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Never
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor.traces.record import Kind, Record
+from effactor.traces.record import Kind, TraceRecord
 from effactor.traces.wording import sentence
 from effactor_interpreters.runtime.engine.fibers.signals import FUEL, Abandoned
 from effactor_interpreters.runtime.engine.virtual_clock import VirtualOwner
@@ -45,7 +45,7 @@ class Recorder(VirtualOwner):
         """
         super().__init__()
         self.path = path
-        self.records: list[Record] = []
+        self.records: list[TraceRecord] = []
         self.fiber: Fiber | None = None
         self._limit = limit
         self._operations = 0
@@ -91,7 +91,7 @@ class Recorder(VirtualOwner):
         step = len(self.records) + 1
         time = self.clock()
         within = () if self.fiber is None else self.fiber.within
-        self.records.append(Record(step, kind, source, target, subject, time, within))
+        self.records.append(TraceRecord(step, kind, source, target, subject, time, within))
 
     def abandon(self, error: Exception, *advice: str) -> Never:
         """End the dry run with an error, which the program cannot catch.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.actors.handlers.behavior import NoGuardHolds
 from effactor.actors.messages.message import PLAIN
-from effactor.events import Delivered, HandlerFailed, Replied
+from effactor.events import Delivered, HandlerRaised, Replied
 from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.kernel.states import STASHED
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
@@ -95,8 +95,8 @@ def receive(
         if interrupted and token is not None and token.cancelled:
             return Refusal(envelope.cancelled_error())
         if not (interrupted and envelope.stream is not None and envelope.stream.closed):
-            if told is not None and HandlerFailed in told.wanted:
-                told.emit(HandlerFailed(envelope, message, system.loop.time(), raised))
+            if told is not None and HandlerRaised in told.wanted:
+                told.emit(HandlerRaised(envelope, message, system.loop.time(), raised))
             raise
         answer = None  # it is not needed any more
     finally:

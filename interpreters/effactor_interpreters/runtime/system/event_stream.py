@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
-_ALL: Final[frozenset[type[events.Event]]] = frozenset(
+_ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
     kind for base in (events.MessageEvent, events.ActorEvent) for kind in base.__subclasses__()
 )
 _OF_MESSAGES: Final = frozenset(events.MessageEvent.__subclasses__())
@@ -43,11 +43,11 @@ class Subscription:
         self,
         subscribed: Events,
         listener: Callable[[Any], object],
-        kinds: frozenset[type[events.Event]],
+        kinds: frozenset[type[events.SystemEvent]],
     ) -> None:
         self._events = subscribed
         self.listener: Callable[[Any], object] = listener
-        self.kinds: frozenset[type[events.Event]] = kinds
+        self.kinds: frozenset[type[events.SystemEvent]] = kinds
         self.ended: bool = False
 
     def cancel(self) -> None:
@@ -69,14 +69,14 @@ class Events:
     def __init__(self, system: ActorSystem) -> None:
         self._system = system
         self._subscriptions: tuple[Subscription, ...] = ()
-        self._of_kind: dict[type[events.Event], tuple[Subscription, ...]] = {}
+        self._of_kind: dict[type[events.SystemEvent], tuple[Subscription, ...]] = {}
         self._streams: list[ref[EventStream]] = []
         self._over = False
-        self.wanted: frozenset[type[events.Event]] = frozenset()  # no other kinds are made
+        self.wanted: frozenset[type[events.SystemEvent]] = frozenset()  # no other kinds are made
         self.next_span: Callable[[], int] = itertools.count(1).__next__
 
     def subscribe(
-        self, listener: Callable[[Any], object], *kinds: type[events.Event]
+        self, listener: Callable[[Any], object], *kinds: type[events.SystemEvent]
     ) -> Subscription:
         """Call a function for each event from now on.
 
@@ -106,9 +106,9 @@ class Events:
                 "iterate over events.stream() in a task of its own"
             )
             raise TypeError(msg)
-        chosen: set[type[events.Event]] = set()
+        chosen: set[type[events.SystemEvent]] = set()
         for kind in kinds:
-            if not (isinstance(kind, type) and issubclass(kind, events.Event)):  # pyright: ignore[reportUnnecessaryIsInstance]
+            if not (isinstance(kind, type) and issubclass(kind, events.SystemEvent)):  # pyright: ignore[reportUnnecessaryIsInstance]
                 msg = f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
                 raise TypeError(msg)
             chosen |= {each for each in _ALL if issubclass(each, kind)}
@@ -118,7 +118,7 @@ class Events:
         self._changed()
         return subscription
 
-    def stream(self, *kinds: type[events.Event], capacity: int = 1000) -> EventStream:
+    def stream(self, *kinds: type[events.SystemEvent], capacity: int = 1000) -> EventStream:
         """Iterate over the events from now on: `async for event in system.events.stream()`.
 
         Args:
@@ -167,7 +167,7 @@ class Events:
             observed=bool(self.wanted), traced=not self.wanted.isdisjoint(_OF_MESSAGES)
         )
 
-    def emit(self, event: events.Event) -> None:
+    def emit(self, event: events.SystemEvent) -> None:
         """Call all listeners of this kind of event."""
         for subscription in self._of_kind.get(type(event), ()):
             # Another listener may have ended this one a moment ago.
@@ -192,28 +192,28 @@ class EventStream:
     def __init__(
         self,
         subscribed: Events,
-        kinds: tuple[type[events.Event], ...],
+        kinds: tuple[type[events.SystemEvent], ...],
         capacity: int,
         system: ActorSystem,
     ) -> None:
         count("stream", "capacity", capacity)
         self.missed: int = 0
         self._system = system
-        self._waiting: deque[events.Event] = deque()
+        self._waiting: deque[events.SystemEvent] = deque()
         self._capacity = capacity
         self._news = asyncio.Event()
         self._ended = False
         # A stream that is left by `break` is garbage, and must not go on listening.
         itself = ref(self)
 
-        def take_in(event: events.Event) -> None:
+        def take_in(event: events.SystemEvent) -> None:
             stream = itself()
             if stream is not None:
                 stream.take_in(event)
 
         self._subscription = subscribed.subscribe(take_in, *kinds)
 
-    def take_in(self, event: events.Event) -> None:
+    def take_in(self, event: events.SystemEvent) -> None:
         """Store an event for the loop."""
         if len(self._waiting) >= self._capacity:
             self._waiting.popleft()

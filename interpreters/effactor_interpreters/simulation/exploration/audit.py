@@ -21,7 +21,7 @@ from effactor.traces.wording import sentence, shown
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor_interpreters.simulation.scenario.run import Run
 
 _NEARBY: Final = 100  # records in which a changed order shows
@@ -140,11 +140,11 @@ def _end(run: Run[Any]) -> Any:
     return run.value if run.error is None else run.error
 
 
-def _text(record: Record) -> tuple[Any, ...]:
+def _text(record: TraceRecord) -> tuple[Any, ...]:
     return (record.kind, record.source, record.target, record.time, canonical(record.subject))
 
 
-def _different(one: Sequence[Record], two: Sequence[Record]) -> NonDeterminism:
+def _different(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> NonDeterminism:
     """Make the error for two traces, from their first records that differ on."""
     a, b = (one[0] if one else None), (two[0] if two else None)
     either = a or b
@@ -158,11 +158,11 @@ def _different(one: Sequence[Record], two: Sequence[Record]) -> NonDeterminism:
     return NonDeterminism(_worded(a), _worded(b), where, likely)
 
 
-def _worded(record: Record | None) -> str:
+def _worded(record: TraceRecord | None) -> str:
     return "the end" if record is None else f"{record.source}: {sentence(record)}"
 
 
-def _same_multiset(one: Sequence[Record], two: Sequence[Record]) -> bool:
+def _same_multiset(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> bool:
     """Tell whether the same things happen soon, in another order."""
     surplus: Counter[tuple[str, ...]] = Counter()  # of the first trace; below 0: of the second
     for a, b in zip(one[:_NEARBY], two[:_NEARBY], strict=False):
@@ -176,7 +176,7 @@ def _same_multiset(one: Sequence[Record], two: Sequence[Record]) -> bool:
     return False
 
 
-def _unnumbered(record: Record) -> tuple[str, ...]:
+def _unnumbered(record: TraceRecord) -> tuple[str, ...]:
     """Return the texts of a record without the numbers of unnamed programs and actors.
 
     They are numbered in the order of their start, which is what may have changed.

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
     from effactor.faults.budget import Faults
     from effactor.programs.program import Program
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor.traces.redaction import Redact
     from effactor.traces.trace import Trace
     from effactor_interpreters.simulation.choices.token import TimeMode
@@ -106,10 +106,10 @@ class Failure:
     reruns: int = 0
     conflict: str = ""
     died: tuple[str, ...] = ()
-    late: tuple[Record, ...] = ()
+    late: tuple[TraceRecord, ...] = ()
     passing_token: str = ""
     program: Any = field(default=None, repr=False, compare=False)
-    dead_letters: tuple[Record, ...] = ()
+    dead_letters: tuple[TraceRecord, ...] = ()
     clients: dict[str, str] = field(default_factory=dict[str, str])
 
     def explain(self, width: int | None = None) -> str:

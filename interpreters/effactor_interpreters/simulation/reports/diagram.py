@@ -12,7 +12,7 @@ from effactor_interpreters.simulation.reports.folding import fold
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor.traces.trace import Trace
 
 _ROWS: Final = 24
@@ -76,7 +76,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     return lines
 
 
-def _near(records: Sequence[Record], marks: Mapping[int, str]) -> list[Record]:
+def _near(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[TraceRecord]:
     """Choose as many records as there are rows, the nearest to a mark or to the end first."""
     anchors = {i for i, record in enumerate(records) if record.step in marks}
     anchors.add(len(records) - 1)
@@ -94,7 +94,7 @@ def _near(records: Sequence[Record], marks: Mapping[int, str]) -> list[Record]:
     return [records[i] for i in chosen]
 
 
-def _columns(records: Sequence[Record], most: int) -> set[str]:
+def _columns(records: Sequence[TraceRecord], most: int) -> set[str]:
     """Choose who gets a column, by what is to be drawn, the most important first."""
     kept: set[str] = set()
     for record in records:
@@ -116,7 +116,7 @@ def _row(width: int, texts: dict[int, str]) -> str:
     return "".join(row[:width])
 
 
-def _event(record: Record, place: dict[str, int], width: int) -> str:
+def _event(record: TraceRecord, place: dict[str, int], width: int) -> str:
     source, target = place[record.source], place[record.target]
     row = [" "] * width
     for column in place.values():
@@ -136,7 +136,7 @@ def _event(record: Record, place: dict[str, int], width: int) -> str:
     return "".join(row)
 
 
-def label(record: Record) -> str:
+def label(record: TraceRecord) -> str:
     """Say what an arrow carries."""
     if record.kind == "stop":
         return f"stop ({record.subject})"
@@ -146,7 +146,7 @@ def label(record: Record) -> str:
     return mark + brief(record.subject)
 
 
-def note(record: Record) -> str:
+def note(record: TraceRecord) -> str:
     """Say what happened to one participant, as text that begins with a star."""
     if record.kind == "timer":
         return f"* {ending(record.subject)}"

@@ -26,7 +26,7 @@ from effactor_interpreters.simulation.sandbox.recursion import in_traceback
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor_interpreters.simulation.exploration.explore import Failure
     from effactor_interpreters.simulation.exploration.states import Watched
 
@@ -264,14 +264,14 @@ def _marks(failure: Failure) -> dict[int, str]:
     return marks | dict.fromkeys(failure.fault_steps, "<- fault")
 
 
-def _slice(failure: Failure) -> tuple[Record, ...]:
+def _slice(failure: Failure) -> tuple[TraceRecord, ...]:
     kept = frozenset(failure.relevant)
     return tuple(r for r in failure.trace if not kept or r.step in kept)
 
 
-def _drawn(failure: Failure) -> tuple[Record, ...]:
+def _drawn(failure: Failure) -> tuple[TraceRecord, ...]:
     return _with_untraced(failure, _slice(failure))
 
 
-def _with_untraced(failure: Failure, records: Iterable[Record]) -> tuple[Record, ...]:
+def _with_untraced(failure: Failure, records: Iterable[TraceRecord]) -> tuple[TraceRecord, ...]:
     return with_untraced(tuple(records), failure.dead_letters, failure.late, failure.error)

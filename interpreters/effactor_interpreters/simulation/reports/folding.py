@@ -13,7 +13,7 @@ from effactor.traces.wording import brief
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _LONGEST: Final = 32
 """Records in a round, at most."""
@@ -63,7 +63,7 @@ class Folded:
         again: What came again, by number of the last record of the round.
     """
 
-    records: list[Record] = field(default_factory=list["Record"])
+    records: list[TraceRecord] = field(default_factory=list["TraceRecord"])
     again: dict[int, Again] = field(default_factory=dict[int, Again])
 
     def remarks(self) -> dict[int, str]:
@@ -71,7 +71,7 @@ class Folded:
         return {step: again.remark() for step, again in self.again.items()}
 
 
-def fold(records: Sequence[Record], marked: Collection[int]) -> Folded:
+def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
     """Fold rounds that are equal but for their times; in a long trace also those that are alike.
 
     Args:
@@ -98,7 +98,7 @@ def fold(records: Sequence[Record], marked: Collection[int]) -> Folded:
 
 
 def _folded(
-    records: Sequence[Record], looks: Sequence[object], fewest: int, *, is_equal: bool
+    records: Sequence[TraceRecord], looks: Sequence[object], fewest: int, *, is_equal: bool
 ) -> Folded:
     numbers: dict[object, int] = {}
     known = [numbers.setdefault(look, len(numbers)) for look in looks]

@@ -20,7 +20,7 @@ from effactor_interpreters.simulation.reports.folding import Folded, fold
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
 
 _TEXT: Final = 160  # characters of a step
 _EQUAL: Final = 8  # steps before the first difference that are shown
@@ -65,7 +65,7 @@ class Seen:
     """
 
     title: str
-    records: Sequence[Record]
+    records: Sequence[TraceRecord]
     states: Sequence[Mapping[str, str]] = ()
     marks: Mapping[int, str] | None = None
 
@@ -160,7 +160,7 @@ def _rows(run: Seen, paths: Collection[str]) -> Iterator[_Row]:
         yield _Row(_happened(record), remarks.get(record.step, "").removeprefix("<- "), state)
 
 
-def _happened(record: Record) -> str:
+def _happened(record: TraceRecord) -> str:
     """Describe a record. The sender of an ask comes first, also if it receives a reply."""
     source, target = short(record.source), short(record.target)
     if record.kind not in ARROWS or source == target:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from typing_extensions import override
 
 from effactor.errors import Deadlock
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor.traces.trace import Trace
 from effactor.traces.wording import brief
 from effactor_interpreters.simulation.events.events import short
@@ -42,11 +42,11 @@ class _Words:
 
 
 def with_untraced(
-    drawn: Sequence[Record],
-    dead_letters: Iterable[Record],
-    late: Iterable[Record],
+    drawn: Sequence[TraceRecord],
+    dead_letters: Iterable[TraceRecord],
+    late: Iterable[TraceRecord],
     error: BaseException,
-) -> tuple[Record, ...]:
+) -> tuple[TraceRecord, ...]:
     """Add dead letters and waits to the records of a diagram.
 
     Args:
@@ -58,11 +58,11 @@ def with_untraced(
     Returns:
         The records, with the added ones in their places: these have numbers below 0.
     """
-    after: dict[int, list[Record]] = {}
+    after: dict[int, list[TraceRecord]] = {}
     for letter in dead_letters:
         after.setdefault(letter.step, []).append(letter)
     beaten = {message.step: message for message in late}
-    found: list[Record] = []
+    found: list[TraceRecord] = []
     added = 0
     for record in drawn:
         found.append(record)
@@ -86,12 +86,12 @@ def with_untraced(
     return tuple(found)
 
 
-def _circle(error: Deadlock, at: float, added: int) -> Iterator[Record]:
+def _circle(error: Deadlock, at: float, added: int) -> Iterator[TraceRecord]:
     """Draw who waits for whose reply."""
     waits = filter(None, map(_WAITS.fullmatch, error.waiting))
     for number, found in enumerate(waits, added + 1):
         who, whom, what = found.groups()
-        yield Record(-number, "tell", who, whom, _Words(f"waits ({what})"), at)
+        yield TraceRecord(-number, "tell", who, whom, _Words(f"waits ({what})"), at)
 
 
 def with_clients(failure: Failure) -> Failure:
@@ -132,7 +132,7 @@ def with_clients(failure: Failure) -> Failure:
     )
 
 
-def renamed(records: Iterable[Record], names: Mapping[str, str]) -> tuple[Record, ...]:
+def renamed(records: Iterable[TraceRecord], names: Mapping[str, str]) -> tuple[TraceRecord, ...]:
     """Put the names of clients into records, in place of paths."""
     return tuple(
         replace(r, source=names.get(r.source, r.source), target=names.get(r.target, r.target))

@@ -12,7 +12,7 @@ from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.sandbox.guard import is_machinery, is_users
 
 if TYPE_CHECKING:
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor_interpreters.simulation.events.events import Event
 
 EARLY: Final = ": the timer fired before a message arrived"
@@ -43,7 +43,7 @@ def in_words(_step: int, event: Event, default: Event) -> str:
     return f"{event.describe()} before {default.describe()}"
 
 
-def first(record: Record, other: Record) -> str:
+def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one.
 
     Args:
@@ -58,7 +58,7 @@ def first(record: Record, other: Record) -> str:
     return f"{_happening(record)} before {_happening(other)}"
 
 
-def _happening(record: Record) -> str:
+def _happening(record: TraceRecord) -> str:
     source, target, subject = short(record.source), short(record.target), brief(record.subject)
     match record.kind:
         case "begin":

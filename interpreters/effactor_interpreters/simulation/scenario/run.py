@@ -11,7 +11,7 @@ from typing_extensions import TypeVar, override
 from effactor.programs.operations.buggify import decides
 from effactor.traces.html import for_notebooks
 from effactor.traces.quoting import error_text, quoted
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor.traces.trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
@@ -145,7 +145,7 @@ class Run(Generic[A]):
         if self._trace is None:
             self._trace = Trace(
                 tuple(
-                    Record(number, kind, source, target, subject, nanoseconds / 1e9)
+                    TraceRecord(number, kind, source, target, subject, nanoseconds / 1e9)
                     for number, (kind, source, target, subject, nanoseconds) in enumerate(
                         self._world.records, 1
                     )
@@ -154,15 +154,15 @@ class Run(Generic[A]):
         return self._trace
 
     @property
-    def dead_letters(self) -> tuple[Record, ...]:
+    def dead_letters(self) -> tuple[TraceRecord, ...]:
         """Unhandled messages, each with the number of the latest record before it."""
         return tuple(self._world.dead_letters)
 
     @property
-    def late(self) -> tuple[Record, ...]:
+    def late(self) -> tuple[TraceRecord, ...]:
         """Messages that arrived after a timer had fired, each with the number of its record."""
         return tuple(
-            Record(step, late.kind, late.source, late.target, late.subject)
+            TraceRecord(step, late.kind, late.source, late.target, late.subject)
             for step, event, late in self._world.options.deviations
             if isinstance(event, Firing)
             and isinstance(late, Delivery | Return)

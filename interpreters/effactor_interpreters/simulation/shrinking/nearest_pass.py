@@ -17,7 +17,7 @@ from effactor_interpreters.simulation.reports.words import first
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor.traces.trace import Trace
     from effactor_interpreters.simulation.choices.script import Script
     from effactor_interpreters.simulation.scenario.run import Run
@@ -94,7 +94,7 @@ def _went_wrong(run: Run[Any]) -> Iterator[str]:
             yield f"the restart of {short(record.target)}"
 
 
-def _same(one: Record, other: Record) -> bool:
+def _same(one: TraceRecord, other: TraceRecord) -> bool:
     return (one.kind, one.source, one.target, canonical(one.subject)) == (
         *(other.kind, other.source, other.target, canonical(other.subject)),
     )
@@ -113,7 +113,7 @@ def _first_outcome(failing: Trace, passing: Trace) -> str | None:
     return None
 
 
-def _outcomes(trace: Trace) -> Iterator[tuple[tuple[str, str, int], Record]]:
+def _outcomes(trace: Trace) -> Iterator[tuple[tuple[str, str, int], TraceRecord]]:
     count: Counter[tuple[str, str]] = Counter()
     for record in trace:
         if record.kind in {"reply", "failure"} and record.source != record.target:

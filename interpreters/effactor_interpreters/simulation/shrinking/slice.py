@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.footprints.recorder import Footprints
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from effactor.traces.record import Record
+    from effactor.traces.record import TraceRecord
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.footprints.footprint import Object
@@ -156,7 +156,7 @@ def _roots(failing: Run[Any], watching: _Watching) -> Iterable[int]:
     return [*last, *(max((i for i, w in chosen if each in w), default=-1) for each in about)]
 
 
-def _before_fault(fault: Record, watching: _Watching) -> Iterable[int]:
+def _before_fault(fault: TraceRecord, watching: _Watching) -> Iterable[int]:
     """List the latest steps, before a fault, of the actors that it hit."""
     steps = watching.steps
     at = _step_of(watching, fault.step - 1)

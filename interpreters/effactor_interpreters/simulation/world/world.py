@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.errors import Livelock, MailboxFull
 from effactor.traces.quoting import quoted
-from effactor.traces.record import Record
+from effactor.traces.record import TraceRecord
 from effactor.traces.wording import brief
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
@@ -175,7 +175,7 @@ class SimulatedWorld:
         self.escaped: EscapedEffect | Deadlock | None = None
         self.fiber: Fiber | None = None
         self.broken: Violation | Deadlock | None = None
-        self.dead_letters: list[Record] = []
+        self.dead_letters: list[TraceRecord] = []
         self.clients: Clients = Clients()
         self.failures: list[str] = []
         self.unheard: Unheard = Unheard(self)
@@ -838,7 +838,7 @@ class SimulatedWorld:
             path = re.sub("^/[^/]+", "", target)
             if lost == UNHANDLED:
                 self.unheard.unhandled(target, path, message)
-            self.dead_letters.append(Record(at, "tell", self.sender(), path, message, now))
+            self.dead_letters.append(TraceRecord(at, "tell", self.sender(), path, message, now))
 
     def note(self, kind: Kind, source: str, target: str, subject: Any) -> None:
         """Record an effect that is no event."""
