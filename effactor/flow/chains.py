@@ -7,28 +7,10 @@ written flows: `flow[2].guard[1]` is the second step of the flow in a `guard`.
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import Any
 
-from effactor.flow import nodes
-from effactor.flow.flow import Flow
-
-LISTS: Final[dict[type[Any], str]] = {
-    nodes.ZipAll: "zip_all",
-    nodes.Broadcast: "broadcast",
-    nodes.Race: "race",
-    nodes.FirstSuccess: "first_success",
-}
-"""Nodes that hold several flows and nothing else, with their names."""
-
-FLOW_STEPS: Final[dict[type[Any], tuple[str, str]]] = {
-    nodes.Zip: ("zip", "right"),
-    nodes.RecoverWith: ("recover_with", "handler"),
-    nodes.FallbackTo: ("fallback_to", "fallback"),
-    nodes.Notify: ("notify", "side"),
-    nodes.Tap: ("tap", "side"),
-    nodes.Guard: ("guard", "check"),
-}
-"""Steps with one flow: what they are called, and in which field it is."""
+from effactor.flow.arguments import is_flow
+from effactor.flow.serialization.steps import fields_of
 
 
 def before(node: Any) -> Any:
@@ -72,30 +54,18 @@ def inside(node: Any) -> list[tuple[str, Any]]:
     Returns:
         Each with its place in the written form.
     """
-    kind: Any = node.__class__
-    if kind in LISTS:
-        return [(f".{LISTS[kind]}[{n}]", flow) for n, flow in enumerate(node.flows)]
-    if kind in FLOW_STEPS:
-        name, field = FLOW_STEPS[kind]
-        return [(f".{name}", getattr(node, field))]
-    match node:
-        case nodes.FlatMap(next=flow) if isinstance(flow, Flow):
+    found: list[tuple[str, Any]] = []
+    for _, kind, value, place in fields_of(node):
+        if kind == "flow":
+            found.append((place, value))
+        elif kind == "flows":
+            found += [(f"{place}[{n}]", flow) for n, flow in enumerate(value)]
+        elif kind == "cases":
+            found += [(f"{place}.{case.__name__}", flow) for case, flow in value]
+        elif kind == "next" and is_flow(value):
             # One step alone is written in its place.
-            return [("" if before(flow) is None else ".flat_map", flow)]
-        case nodes.AtLeast(flows=flows):
-            return [(f".at_least.flows[{n}]", flow) for n, flow in enumerate(flows)]
-        case nodes.Branch(mapping=mapping):
-            return [(f".branch.{case.__name__}", flow) for case, flow in mapping]
-        case nodes.BranchOn():
-            return [(".branch_on.then", node.then), (".branch_on.otherwise", node.otherwise)]
-        case nodes.DivertTo():
-            return [(".divert_to.side", node.side)]
-        case nodes.Loop():
-            return [(".loop.body", node.body)]
-        case nodes.LoopWithState():
-            return [(".loop_with_state.body", node.body)]
-        case _:
-            return []
+            found.append(("" if before(value) is None else place, value))
+    return found
 
 
 def place_of(place: str, chain: list[Any], index: int) -> str:

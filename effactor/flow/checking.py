@@ -14,10 +14,11 @@ from typing_extensions import override
 
 from effactor.flow import nodes
 from effactor.flow.arguments import a_flow
-from effactor.flow.chains import FLOW_STEPS, as_read, before, chain_of, inside, place_of
+from effactor.flow.chains import as_read, before, chain_of, inside, place_of
 from effactor.flow.flow import Flow
 from effactor.flow.loop_steps import Continue, Done
 from effactor.flow.quorum import QuorumResult
+from effactor.flow.serialization.steps import STEP_NAMES
 from effactor.flow.types import (
     Each,
     Halves,
@@ -200,7 +201,7 @@ class _Checking:
                 accepts, answer = self._at(node.fallback)
                 return Shared((takes, accepts)), union((given, answer))
             case nodes.DivertTo() | nodes.Notify() | nodes.Tap():
-                name, _ = FLOW_STEPS.get(_any(node).__class__, ("divert_to", ""))
+                name = STEP_NAMES[_any(node).__class__]
                 self._fits(f"{place}.{name}", given, self._at(node.side)[0])
                 return takes, given
             case nodes.Guard():

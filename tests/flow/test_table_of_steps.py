@@ -12,7 +12,7 @@ from flows import F, G, f, g, is_even, onward, same
 
 from effactor import exponential, flow, recurs
 from effactor.flow import from_dict
-from effactor.flow.serialization.reading import BEGINNINGS, STEPS
+from effactor.flow.serialization.steps import STEPS
 
 GUIDE: Final = Path(__file__).parents[2] / "docs" / "agents" / "flows-as-yaml.md"
 ROWS: Final = re.findall(r"(?m)^\| `(.+)` \| `(.+)` \|$", GUIDE.read_text(encoding="utf-8"))
@@ -34,4 +34,4 @@ def test_a_row_says_the_same_twice(python: str, written: str) -> None:
 def test_no_step_is_missing() -> None:
     shown = {written.partition(":")[0].strip("{") for _, written in ROWS}
     # A flow with a name has a part of the guide of its own.
-    assert shown >= {*BEGINNINGS, *STEPS} - {"flow"}
+    assert shown >= {"agent", *STEPS}

@@ -18,6 +18,7 @@ from effactor.flow.serialization.data import is_data, is_list, is_mapping
 from effactor.flow.serialization.endless import MOST_REPEATED, endless
 from effactor.flow.serialization.names import registry_of
 from effactor.flow.serialization.schedules import read
+from effactor.flow.serialization.steps import OPTIONAL, STEPS
 from effactor.flow.serialization.writing import FORMAT
 from effactor.flow.sources import agent, pure
 from effactor.traces.quoting import one_line, quoted
@@ -27,24 +28,16 @@ if TYPE_CHECKING:
 
     from effactor.flow.flow import Flow
     from effactor.flow.serialization.names import Names, Registry
+    from effactor.flow.serialization.steps import Kind
 
 Way: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""
 
-_LISTS: Final[dict[str, Callable[..., Flow[Any, Any]]]] = {
-    "zip_all": zip_all,
-    "broadcast": broadcast,
-    "race": race,
-    "first_success": first_success,
+_CREATE: Final[dict[str, Callable[..., Any]]] = {
+    create.__name__: create
+    for create in (pure, zip_all, broadcast, race, first_success, at_least, loop, loop_with_state)
 }
-_OTHER_BEGINNINGS: Final = ("agent", "flow", "pure", "at_least", "loop", "loop_with_state")
-_WITH_FLOW: Final = ("zip", "recover_with", "fallback_to", "notify", "tap", "guard")
-_WITH_FUNCTION: Final = ("map", "recover", "filter", "and_then")
-_WITH_NUMBER: Final = ("timeout", "concurrency")
-_OTHER_STEPS: Final = ("flat_map", "branch", "branch_on", "divert_to", "retry")
-
-BEGINNINGS: Final[tuple[str, ...]] = (*_OTHER_BEGINNINGS, *_LISTS)
-STEPS: Final[tuple[str, ...]] = (*_WITH_FLOW, *_WITH_FUNCTION, *_WITH_NUMBER, *_OTHER_STEPS)
+_STEP_NAMES: Final = ("agent", "flow", *STEPS)
 
 TOO_DEEP: Final = 'nested too deep; name inner flows under "flows"'
 
@@ -202,46 +195,29 @@ class Reading:
         if set(fields) != {"agent", "timeout"} and len(fields) > 1:
             keys = quoted([*fields])
             self._wrong(way, f"a step has one key, got {keys}; write a separate step for each")
-        if name in BEGINNINGS or "agent" in fields:
-            beginning = self._beginning("agent" if "agent" in fields else name, fields, way)
-            self.ways.setdefault(id(beginning), way)
-            return beginning if current is None else current.flat_map(beginning)
-        if name not in STEPS:
-            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, (*BEGINNINGS, *STEPS))}")
+        if "agent" in fields:
+            inner = (*way, "agent") if len(fields) > 1 else way
+            beginning = self._agent(fields["agent"], fields.get("timeout"), inner)
+        elif name == "flow":
+            beginning = self._part(fields[name], (*way, name))
+        elif name not in STEPS:
+            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, _STEP_NAMES)}")
             return current or _NOTHING
-        if current is None:
-            self._wrong(way, f"{name!r} needs a step before it")
-            current = _NOTHING
-        return self._further(current, name, fields[name], (*way, name))
+        elif name in _CREATE:
+            beginning = self._call(_CREATE[name], name, fields[name], (*way, name))
+        else:
+            if current is None:
+                self._wrong(way, f"{name!r} needs a step before it")
+                current = _NOTHING
+            return self._call(getattr(current, name), name, fields[name], (*way, name))
+        self.ways.setdefault(id(beginning), way)
+        return beginning if current is None else current.flat_map(beginning)
 
-    def _beginning(self, name: str, fields: dict[str, Any], way: Way) -> Flow[Any, Any]:
-        value = fields[name]
-        inner = (*way, name) if name != "agent" or len(fields) > 1 else way
-        if name == "agent":
-            return self._agent(value, fields.get("timeout"), inner)
-        if name == "flow":
-            part = self._parts.get(value) if isinstance(value, str) else None
-            if part is None:
-                self._wrong(inner, f'"flows" has no flow with the name {quoted(value)}')
-            return part or _NOTHING
-        if name == "pure":
-            return self._made(inner, pure, self._function(value, inner))
-        if name in _LISTS:
-            return self._made(inner, _LISTS[name], *self._flows(value, inner))
-        if name == "at_least":
-            given = self._fields(value, ("needed", "flows"), (), inner)
-            flows = self._flows(given.get("flows"), (*inner, "flows"))
-            return self._made(inner, at_least, given.get("needed"), *flows)
-        if name == "loop":
-            given = self._fields(value, ("body",), ("max_iter",), inner)
-            body = self.flow(given.get("body"), (*inner, "body"))
-            return self._made(inner, loop, body, **_only(given, "max_iter"))
-        given = self._fields(value, ("body",), ("init_state", "max_iter"), inner)
-        body = self.flow(given.get("body"), (*inner, "body"))
-        more = _only(given, "max_iter")
-        if "init_state" in given:
-            more["init_state"] = self._state(given["init_state"], (*inner, "init_state"))
-        return self._made(inner, loop_with_state, body, **more)
+    def _part(self, name: Any, way: Way) -> Flow[Any, Any]:
+        part = self._parts.get(name) if isinstance(name, str) else None
+        if part is None:
+            self._wrong(way, f'"flows" has no flow with the name {quoted(name)}')
+        return part or _NOTHING
 
     def _agent(self, name: Any, timeout: Any, way: Way) -> Flow[Any, Any]:
         found = self._object(name, way)
@@ -253,43 +229,50 @@ class Reading:
             return _NOTHING
         return self._made(way, agent, found, timeout=timeout)
 
-    def _further(self, current: Flow[Any, Any], name: str, value: Any, way: Way) -> Flow[Any, Any]:
-        method: Any = getattr(current, name)
-        if name in _WITH_FLOW:
-            return self._made(way, method, self.flow(value, way))
-        if name in _WITH_FUNCTION:
-            return self._made(way, method, self._function(value, way))
-        if name in _WITH_NUMBER:
-            return self._made(way, method, value)
-        if name == "flat_map":
-            if is_mapping(value) and "function" in value:
-                given = self._fields(value, ("function",), (), way)
-                return self._made(way, method, self._function(given["function"], way))
-            return self._made(way, method, self.flow(value, way))
-        if name == "branch":
-            if not is_mapping(value):
-                self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
-                return current
-            cases = value
-            mapping = {
-                self._object(kind, way): self.flow(form, (*way, kind))
-                for kind, form in cases.items()
-            }
-            return self._made(way, method, mapping)
-        if name == "branch_on":
-            given = self._fields(value, ("predicate", "then", "otherwise"), (), way)
-            predicate = self._function(given.get("predicate"), (*way, "predicate"))
-            then, otherwise = (
-                self.flow(given.get(each), (*way, each)) for each in ("then", "otherwise")
-            )
-            return self._made(way, method, predicate, then, otherwise)
-        if name == "divert_to":
-            given = self._fields(value, ("side", "when"), (), way)
-            side = self.flow(given.get("side"), (*way, "side"))
-            return self._made(way, method, side, self._function(given.get("when"), (*way, "when")))
-        return self._made(way, method, self._schedule(value, way))
+    def _call(self, make: Callable[..., Any], name: str, value: Any, way: Way) -> Flow[Any, Any]:
+        """Read the fields of a step, and call *make* with them."""
+        kinds = STEPS[name].fields
+        several = len(kinds) > 1
+        needed = tuple(field for field in kinds if field not in OPTIONAL)
+        given = self._fields(value, needed, tuple(kinds), way) if several else {needed[0]: value}
+        arguments: list[Any] = []
+        more: dict[str, Any] = {}
+        for field, kind in kinds.items():
+            inner = (*way, field) if several else way
+            if field in needed:
+                found = self._value(kind, given.get(field), inner)
+                arguments += found if kind == "flows" else [found]
+            elif field in given:
+                more[field] = self._value(kind, given[field], inner)
+        return self._made(way, make, *arguments, **more)
 
     # ------------------------------------------------------------ what is in them
+
+    def _value(self, kind: Kind, value: Any, way: Way) -> Any:
+        match kind:
+            case "next" if is_mapping(value) and "function" in value:
+                self._known(value, ("function",), way)
+                return self._function(value["function"], way)
+            case "flow" | "next":
+                return self.flow(value, way)
+            case "flows":
+                return self._flows(value, way)
+            case "function":
+                return self._function(value, way)
+            case "cases":
+                return self._cases(value, way)
+            case "schedule":
+                return self._schedule(value, way)
+            case "state":
+                return self._state(value, way)
+            case "count" | "seconds":
+                return value
+
+    def _cases(self, value: Any, way: Way) -> dict[Any, Flow[Any, Any]]:
+        if not is_mapping(value):
+            self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
+            return {}
+        return {self._object(t, way): self.flow(form, (*way, t)) for t, form in value.items()}
 
     def _flows(self, value: Any, way: Way) -> list[Flow[Any, Any]]:
         if not is_list(value):
@@ -342,17 +325,13 @@ class Reading:
             return 0
 
     def _fields(
-        self,
-        value: Any,
-        needed: tuple[str, ...],
-        more: tuple[str, ...],
-        way: Way,
+        self, value: Any, needed: tuple[str, ...], known: tuple[str, ...], way: Way
     ) -> dict[str, Any]:
         if not is_mapping(value):
             self._wrong(way, f"a mapping with {' and '.join(needed)}, got {quoted(value)}")
             return {}
         fields = value
-        self._known(fields, (*needed, *more), way)
+        self._known(fields, known, way)
         for name in needed:
             if name not in fields:
                 self._wrong(way, f"{name!r} is missing")
@@ -405,10 +384,6 @@ def _references(form: Any) -> Iterator[str]:
                 work += fields.values()
         elif is_list(each):
             work += each
-
-
-def _only(fields: dict[str, Any], name: str) -> dict[str, Any]:
-    return {name: fields[name]} if name in fields else {}
 
 
 def _meant(name: object, known: tuple[str, ...]) -> str:

@@ -7,27 +7,15 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.actors.actor import Actor
 from effactor.flow.flow import Flow
 from effactor.flow.serialization.names import registry_of
+from effactor.flow.serialization.steps import BEGINNINGS, OPTIONAL, STEPS
 from effactor.flow.serialization.writing import FORMAT
 
 if TYPE_CHECKING:
     from effactor.flow.serialization.names import Names
+    from effactor.flow.serialization.steps import Kind
 
 _FLOW: Final = {"$ref": "#/$defs/flow"}
-_FLOWS: Final = {"type": "array", "items": _FLOW, "minItems": 1}
 _FUNCTION: Final = {"$ref": "#/$defs/function"}
-_COUNT: Final = {"type": "integer", "minimum": 1}
-_SECONDS: Final = {"type": "number", "minimum": 0}
-
-
-def _one(name: str, value: dict[str, Any], about: str) -> dict[str, Any]:
-    """Describe a step: a mapping with one key."""
-    return {
-        "type": "object",
-        "description": about,
-        "properties": {name: value},
-        "required": [name],
-        "additionalProperties": False,
-    }
 
 
 def _fields(needed: dict[str, Any], more: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -39,67 +27,63 @@ def _fields(needed: dict[str, Any], more: dict[str, Any] | None = None) -> dict[
     }
 
 
+_KINDS: Final[dict[Kind, Any]] = {
+    "flow": _FLOW,
+    "flows": {"type": "array", "items": _FLOW, "minItems": 1},
+    "function": _FUNCTION,
+    "next": {"anyOf": [_FLOW, _fields({"function": _FUNCTION})]},
+    "cases": {"type": "object", "additionalProperties": _FLOW, "minProperties": 1},
+    "count": {"type": "integer", "minimum": 1},
+    "seconds": {"type": "number", "minimum": 0},
+    "schedule": {"type": ["string", "integer"], "examples": ["exponential(0.1) & recurs(3)"]},
+    "state": True,
+}
+
+_ABOUT: Final = {
+    "pure": "Applies a function to the input",
+    "zip_all": "Runs flows concurrently, each with its own input",
+    "broadcast": "Runs flows concurrently with the same input",
+    "race": "Returns the output or failure of the first flow that ends",
+    "first_success": "Returns the first successful output",
+    "at_least": "Requires a number of successful flows",
+    "loop": "Repeats a flow until Done",
+    "loop_with_state": "Repeats a flow until Done, with a state",
+    "zip": "Runs another flow concurrently with the steps before",
+    "map": "Applies a function to the output",
+    "flat_map": "Continues with a flow, or with the flow that a function returns",
+    "branch": "Continues with the flow for the type of the output",
+    "branch_on": "Continues with one of two flows",
+    "recover": "Returns another output after a failure",
+    "recover_with": "Runs a flow with the exception after a failure",
+    "fallback_to": "Runs a flow with the same input after a failure",
+    "divert_to": "Runs a flow in the background for some outputs",
+    "notify": "Runs a flow in the background with the output",
+    "tap": "Runs a flow with the output, and keeps the output",
+    "guard": "Fails unless a flow returns true for the output",
+    "filter": "Fails unless a function returns true for the output",
+    "and_then": "Calls a function with the output",
+    "timeout": "Limits the time of the steps before, in seconds",
+    "retry": "Repeats the steps before after a failure",
+    "concurrency": "Limits the number of concurrent agents in the steps before",
+}
+
+
+def _step(name: str) -> dict[str, Any]:
+    fields = {field: _KINDS[kind] for field, kind in STEPS[name].fields.items()}
+    more = {field: fields.pop(field) for field in OPTIONAL if field in fields}
+    value = _fields(fields, more) if len(fields) + len(more) > 1 else fields.popitem()[1]
+    return {**_fields({name: value}), "description": _ABOUT[name]}
+
+
 _BEGINNINGS: Final = (
     {
-        **_fields({"agent": {"$ref": "#/$defs/agent"}}, {"timeout": _SECONDS}),
+        **_fields({"agent": {"$ref": "#/$defs/agent"}}, {"timeout": _KINDS["seconds"]}),
         "description": "Runs a new agent, with a time limit",
     },
-    _one("pure", _FUNCTION, "Applies a function to the input"),
-    _one("zip_all", _FLOWS, "Runs flows concurrently, each with its own input"),
-    _one("broadcast", _FLOWS, "Runs flows concurrently with the same input"),
-    _one("race", _FLOWS, "Returns the output or failure of the first flow that ends"),
-    _one("first_success", _FLOWS, "Returns the first successful output"),
-    _one(
-        "at_least",
-        _fields({"needed": _COUNT, "flows": _FLOWS}),
-        "Requires a number of successful flows",
-    ),
-    _one("loop", _fields({"body": _FLOW}, {"max_iter": _COUNT}), "Repeats a flow until Done"),
-    _one(
-        "loop_with_state",
-        _fields({"body": _FLOW}, {"init_state": True, "max_iter": _COUNT}),
-        "Repeats a flow until Done, with a state",
-    ),
-    _one("flow", {"type": "string"}, 'A flow defined under "flows"'),
+    *map(_step, BEGINNINGS),
+    {**_fields({"flow": {"type": "string"}}), "description": 'A flow defined under "flows"'},
 )
-
-_FLAT_MAP: Final = {"anyOf": [_FLOW, _fields({"function": _FUNCTION})]}
-
-_STEPS: Final = (
-    _one("zip", _FLOW, "Runs another flow concurrently with the steps before"),
-    _one("map", _FUNCTION, "Applies a function to the output"),
-    _one("flat_map", _FLAT_MAP, "Continues with a flow, or with the flow that a function returns"),
-    _one(
-        "branch",
-        {"type": "object", "additionalProperties": _FLOW, "minProperties": 1},
-        "Continues with the flow for the type of the output",
-    ),
-    _one(
-        "branch_on",
-        _fields({"predicate": _FUNCTION, "then": _FLOW, "otherwise": _FLOW}),
-        "Continues with one of two flows",
-    ),
-    _one("recover", _FUNCTION, "Returns another output after a failure"),
-    _one("recover_with", _FLOW, "Runs a flow with the exception after a failure"),
-    _one("fallback_to", _FLOW, "Runs a flow with the same input after a failure"),
-    _one(
-        "divert_to",
-        _fields({"side": _FLOW, "when": _FUNCTION}),
-        "Runs a flow in the background for some outputs",
-    ),
-    _one("notify", _FLOW, "Runs a flow in the background with the output"),
-    _one("tap", _FLOW, "Runs a flow with the output, and keeps the output"),
-    _one("guard", _FLOW, "Fails unless a flow returns true for the output"),
-    _one("filter", _FUNCTION, "Fails unless a function returns true for the output"),
-    _one("and_then", _FUNCTION, "Calls a function with the output"),
-    _one("timeout", _SECONDS, "Limits the time of the steps before, in seconds"),
-    _one(
-        "retry",
-        {"type": ["string", "integer"], "examples": ["exponential(0.1) & recurs(3)"]},
-        "Repeats the steps before after a failure",
-    ),
-    _one("concurrency", _COUNT, "Limits the number of concurrent agents in the steps before"),
-)
+_STEPS: Final = tuple(_step(name) for name in STEPS if name not in BEGINNINGS)
 
 
 def schema(registry: Names | None = None) -> dict[str, Any]:

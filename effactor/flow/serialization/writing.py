@@ -11,15 +11,17 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from effactor.errors import BadFlow
 from effactor.flow import nodes
 from effactor.flow.arguments import a_flow
-from effactor.flow.chains import FLOW_STEPS, LISTS, as_read, chain_of, inside, place_of
+from effactor.flow.chains import as_read, chain_of, inside, place_of
 from effactor.flow.flow import Flow
 from effactor.flow.serialization.data import is_data, is_mapping
 from effactor.flow.serialization.names import qualified, registry_of
 from effactor.flow.serialization.schedules import written
+from effactor.flow.serialization.steps import STEP_NAMES, fields_of
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
     from effactor.flow.serialization.names import Names, Registry
+    from effactor.flow.serialization.steps import Kind
 
 FORMAT: Final = "effactor.flow/1"
 
@@ -27,20 +29,6 @@ DEEPEST: Final = 8
 """How many flows may stand inside each other before one becomes a part of its own."""
 
 Form: TypeAlias = "str | dict[str, Any] | list[Any]"
-
-_FUNCTION_STEPS: Final[dict[type[Any], tuple[str, str]]] = {
-    nodes.Map: ("map", "function"),
-    nodes.Recover: ("recover", "handler"),
-    nodes.Filter: ("filter", "predicate"),
-    nodes.AndThen: ("and_then", "callback"),
-}
-"""Steps with one function, in the same way."""
-
-_NUMBER_STEPS: Final[dict[type[Any], tuple[str, str]]] = {
-    nodes.Timeout: ("timeout", "seconds"),
-    nodes.Concurrency: ("concurrency", "limit"),
-}
-"""Steps with one number, in the same way."""
 
 
 def to_dict(flow: Flow[Any, Any], registry: Names | None = None) -> dict[str, Any]:
@@ -106,62 +94,44 @@ class _Writing:
         return {"flow": name}, 0
 
     def _step(self, node: Any, place: str) -> Any:
-        kind: Any = node.__class__
-        if kind in LISTS:
-            return {LISTS[kind]: [self._flow(flow) for flow in node.flows]}
-        if kind in FLOW_STEPS:
-            name, field = FLOW_STEPS[kind]
-            return {name: self._flow(getattr(node, field))}
-        if kind in _FUNCTION_STEPS:
-            name, field = _FUNCTION_STEPS[kind]
-            return {name: self._name(getattr(node, field), f"{place}.{name}")}
-        if kind in _NUMBER_STEPS:
-            name, field = _NUMBER_STEPS[kind]
-            return {name: getattr(node, field)}
-        return self._other(node, place)
-
-    def _other(self, node: Any, place: str) -> Any:
-        flow, name = self._flow, self._name
         match node:
-            case nodes.Agent():
-                agent = name(node.agent, place)
-                limit = node.time_limit
+            case nodes.Agent(time_limit=limit):
+                agent = self._name(node.agent, place)
                 return agent if limit is None else {"agent": agent, "timeout": limit}
-            case nodes.Pure():
-                return {"pure": name(node.function, f"{place}.pure")}
-            case nodes.FlatMap(next=following):
-                if not isinstance(following, Flow):
-                    return {"flat_map": {"function": name(following, f"{place}.flat_map")}}
-                form = flow(following)
+            case nodes.FlatMap(next=following) if isinstance(following, Flow):
+                form = self._flow(following)
                 # Alone it says the same, unless it is a list.
                 return {"flat_map": form} if isinstance(form, list) else form
-            case nodes.AtLeast():
-                flows = [flow(each) for each in node.flows]
-                return {"at_least": {"needed": node.needed, "flows": flows}}
-            case nodes.Branch():
-                cases = {
-                    name(case, f"{place}.branch"): flow(following)
-                    for case, following in node.mapping
-                }
-                return {"branch": cases}
-            case nodes.BranchOn():
-                predicate = name(node.predicate, f"{place}.branch_on.predicate")
-                then, otherwise = flow(node.then), flow(node.otherwise)
-                return {"branch_on": {"predicate": predicate, "then": then, "otherwise": otherwise}}
-            case nodes.DivertTo():
-                when = name(node.when, f"{place}.divert_to.when")
-                return {"divert_to": {"side": flow(node.side), "when": when}}
-            case nodes.Loop():
-                return {"loop": {"body": flow(node.body), "max_iter": node.max_iter}}
-            case nodes.LoopWithState():
-                state = self._state(node.init_state, f"{place}.loop_with_state.init_state")
-                body, rounds = flow(node.body), node.max_iter
-                return {"loop_with_state": {"body": body, "init_state": state, "max_iter": rounds}}
-            case nodes.Retry():
-                return {"retry": self._schedule(node.schedule, f"{place}.retry")}
-            case _:
+            case _ if node.__class__ not in STEP_NAMES:
                 self._problems.append(f"{place}: {type(node).__name__} cannot be written")
                 return None
+            case _:
+                fields = {
+                    field: self._value(kind, value, place + where)
+                    for field, kind, value, where in fields_of(node)
+                }
+                return {
+                    STEP_NAMES[node.__class__]: fields if len(fields) > 1 else fields.popitem()[1]
+                }
+
+    def _value(self, kind: Kind, value: Any, place: str) -> Any:
+        match kind:
+            case "flow":
+                return self._flow(value)
+            case "flows":
+                return [self._flow(flow) for flow in value]
+            case "function":
+                return self._name(value, place)
+            case "next":
+                return {"function": self._name(value, place)}
+            case "cases":
+                return {self._name(case, place): self._flow(flow) for case, flow in value}
+            case "schedule":
+                return self._schedule(value, place)
+            case "state":
+                return self._state(value, place)
+            case "count" | "seconds":
+                return value
 
     def _flow(self, flow: Any) -> Form:
         return self._done[id(flow)][0]
