@@ -194,33 +194,6 @@ class Broker(ABC):
         del name  # a broker in memory asks the listeners
         return _nothing
 
-    def host(self, system: Any) -> Callable[[], None]:
-        """Make the actors of a system reachable for other processes, until the result is called."""
-        del system
-        return _nothing
-
-    def is_at(self, server: str) -> bool:
-        """Return whether addresses with this server can name actors of the broker's systems."""
-        del server
-        return True
-
-    def remote(self, system: Any, path: str) -> Any:
-        """Return the local binding for an actor of another process.
-
-        Raises:
-            RuntimeError: If the broker cannot reach the actor.
-        """
-        del system
-        msg = (
-            f"{path} is in another process, and the broker of this system cannot reach "
-            "it; write ActorSystem(..., broker=RedisBroker(...))"
-        )
-        raise RuntimeError(msg)
-
-    async def lookup(self, system: Any, path: str) -> Any:
-        """Return the ref of a running actor of another process, or raise the errors of `remote`."""
-        return self.remote(system, path)
-
     async def start(self) -> None:  # noqa: B027 - a broker in memory has none
         """Connect to the server, if there is one.
 

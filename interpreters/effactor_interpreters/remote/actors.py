@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.actors.remote_address import RemoteAddress, remote_address
 from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull
-from effactor_interpreters.brokers.redis.client import CONNECTING
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.brokers.redis.client import CONNECTING, MODEL
 from effactor_interpreters.brokers.redis.json import encode
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.remote.encoding import write, write_options
@@ -21,9 +22,9 @@ from effactor_interpreters.runtime.virtual.activation import forward
 
 if TYPE_CHECKING:
     from asyncio import Future
-    from collections.abc import Callable
 
     from effactor.actors.ref import ActorRef
+    from effactor.topics.broker import Broker
     from effactor.topics.codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -74,23 +75,28 @@ class _Way:
 class RemoteActors:
     """The actors of other processes, for the systems of this one."""
 
-    def __init__(self, session: Session, codec: Codec, is_at: Callable[[str], bool]) -> None:
-        """Begin.
-
-        Args:
-            session: The connection to the server.
-            codec: Knows types that messages do not declare.
-            is_at: Returns whether the server of an address is this one.
-        """
+    def __init__(self, session: Session, codec: Codec) -> None:
+        """Begin; *codec* knows types that messages do not declare."""
         self.hosted: Final = HostedActors(session, codec)
         self.pending: Final = PendingRequests(session, codec)
         self._session = session
         self._codec = codec
-        self._is_at = is_at
         self._cells: dict[tuple[ActorSystem, str], RemoteCell] = {}
         self._ways: dict[str, _Way] = {}  # by the names of systems
         self._reconnected = -inf
         session.reconnections.append(self._note_reconnection)
+
+    @staticmethod
+    def of(broker: RedisBroker) -> RemoteActors:
+        """Return the one instance that all systems and mailboxes of a broker share."""
+        if not isinstance(broker.extension, RemoteActors):
+            broker.extension = RemoteActors(broker.session, broker.codec)
+        return broker.extension
+
+    def is_at(self, server: str) -> bool:
+        """Return whether an address with this server means the server of the broker."""
+        here = self._session.address
+        return here == MODEL or here.startswith("/") or _full(here) == _full(server)
 
     def cell(self, system: ActorSystem, path: str) -> RemoteCell:
         """Return what stands for the actor of an address.
@@ -101,7 +107,7 @@ class RemoteActors:
         cell = self._cells.get((system, path))
         if cell is None:
             there, here = _parts(path).server, self._session.address
-            if not self._is_at(there):
+            if not self.is_at(there):
                 msg = (
                     f"{path} uses the server {there}, but this system uses {here}; create the "
                     f"system with a RedisBroker for {there}"
@@ -296,6 +302,11 @@ class RemoteActors:
                 request.reply.set_exception(ActorStopped(request.path, request.message, reason))
 
 
+def reached_by(broker: Broker) -> RemoteActors | None:
+    """Return the actors that a broker reaches; None if it carries topics alone."""
+    return RemoteActors.of(broker) if isinstance(broker, RedisBroker) else None
+
+
 def _told(envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
     """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process."""
     error = None if confirmed.cancelled() else confirmed.exception()
@@ -315,3 +326,12 @@ def _parts(path: str) -> RemoteAddress:
     address = remote_address(path)
     assert address is not None
     return address
+
+
+def _full(server: str) -> str:
+    """Write a server's host and port in one way, without the number of a database."""
+    host, _, port = server.partition("/")[0].rpartition(":")
+    if not host or host.endswith(":"):  # there was no port
+        host, port = server.partition("/")[0], ""
+    host = host.strip("[]")
+    return f"{'localhost' if host in {'127.0.0.1', '::1'} else host}:{port or 6379}"

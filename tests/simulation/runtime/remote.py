@@ -19,6 +19,7 @@ from effactor import Actor, ActorRef, AskFailed, Message, handler
 from effactor.errors import ActorStopped, MailboxFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
 from effactor.mailboxes import MemoryMailbox
+from effactor_interpreters.remote.actors import RemoteActors
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -163,7 +164,7 @@ async def asks_between_processes(play: Play) -> None:
     """Each message arrives at most once and in order, and every ask ends."""
     shop = Addressed(play)
     web, _ = await shop.connect("web"), await shop.start()
-    clerk = web.broker.remote(web.system, "redis://localhost/shop/clerk")
+    clerk = RemoteActors.of(web.broker).cell(web.system, "redis://localhost/shop/clerk")
     shop.is_calm = False
     for name in "ab":
         shop.send(name, clerk.ref, ("ask", "ask", "ask_stream", "tell", "tell_nowait"))

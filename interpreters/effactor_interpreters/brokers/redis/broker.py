@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Final, final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from typing_extensions import override
 
@@ -12,7 +12,7 @@ from effactor.arguments import count, number
 from effactor.topics.broker import Broker
 from effactor.topics.codecs import Codec
 from effactor.traces.quoting import quoted
-from effactor_interpreters.brokers.redis.client import MODEL, redis_clients
+from effactor_interpreters.brokers.redis.client import redis_clients
 from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
 from effactor_interpreters.brokers.redis.json import decode, encode
 from effactor_interpreters.brokers.redis.packing import pack, pairs, unpack, wrong_partitions
@@ -24,7 +24,14 @@ if TYPE_CHECKING:
     from effactor.topics.broker import Listener, Member
     from effactor.topics.subscription import Subscription
     from effactor.topics.topic import Key, Topic
-    from effactor_interpreters.remote.actors import RemoteActors
+
+
+class Extension(Protocol):
+    """What a higher layer does with the session of a broker, besides topics."""
+
+    async def finish(self) -> None:
+        """Finish its work; the session is closed next."""
+        ...
 
 
 @final
@@ -58,10 +65,10 @@ class RedisBroker(Broker):
         where = "RedisBroker"
         self._capacity = count(where, "capacity", capacity)
         number(where, "patience", patience, least=0.1)
-        self._codec = codec or Codec()
+        self.codec: Final = codec or Codec()
         checked: dict[str, tuple[Any, type]] = {
             "prefix": (prefix, str),
-            "codec": (self._codec, Codec),
+            "codec": (self.codec, Codec),
         }
         for name, (value, kind) in checked.items():
             if not isinstance(value, kind):
@@ -78,6 +85,7 @@ class RedisBroker(Broker):
         self._groups: dict[str, dict[str, GroupAtServer]] = {}  # by topic and name
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
         self._number = 0
+        self.extension: Extension | None = None
 
     @override
     def __repr__(self) -> str:
@@ -94,44 +102,12 @@ class RedisBroker(Broker):
         for group in self._all_groups():
             await group.idle()
         if not self._listeners:
-            await self.actors.finish()
+            if self.extension is not None:
+                await self.extension.finish()
             for group in self._all_groups():
                 group.end()
             self._groups.clear()
             await self.session.close()
-
-    # ------------------------------------------------------------ actors of other processes
-
-    @cached_property
-    def actors(self) -> RemoteActors:
-        """What sends messages to actors of other processes, and receives theirs.
-
-        :meta private:
-        """
-        from effactor_interpreters.remote.actors import RemoteActors
-
-        return RemoteActors(self.session, self._codec, self.is_at)
-
-    @override
-    def host(self, system: Any) -> Callable[[], None]:
-        """Let other processes reach the actors of a system, until the result is called."""
-        return self.actors.hosted.add(system)
-
-    @override
-    def is_at(self, server: str) -> bool:
-        """Return whether an address with this server means the server of this broker."""
-        here = self.session.address
-        return here == MODEL or here.startswith("/") or _full(here) == _full(server)
-
-    @override
-    def remote(self, system: Any, path: str) -> Any:
-        """Return what stands for an actor of another process."""
-        return self.actors.cell(system, path)
-
-    @override
-    async def lookup(self, system: Any, path: str) -> Any:
-        """Return the ref of an actor of another process, if it is running."""
-        return await self.actors.lookup(system, path)
 
     # ------------------------------------------------------------ publishing
 
@@ -306,12 +282,3 @@ class RedisBroker(Broker):
         """Return the last message of each key of a compact topic."""
         found = await self.session.call(("HGETALL", f"{self.session.prefix}latest:{topic.name}"))
         return {decode(key): unpack(message) for key, message in pairs(found[0])}
-
-
-def _full(server: str) -> str:
-    """Write a server's host and port in one way, without the number of a database."""
-    host, _, port = server.partition("/")[0].rpartition(":")
-    if not host or host.endswith(":"):  # there was no port
-        host, port = server.partition("/")[0], ""
-    host = host.strip("[]")
-    return f"{'localhost' if host in {'127.0.0.1', '::1'} else host}:{port or 6379}"

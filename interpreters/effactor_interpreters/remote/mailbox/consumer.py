@@ -11,6 +11,7 @@ from effactor.actors.messages.envelope import SendOptions
 from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
 from effactor.traces.quoting import quoted
 from effactor_interpreters.brokers.redis.json import decode
+from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
@@ -44,7 +45,7 @@ class MailboxConsumer(GroupConsumer):
     ) -> None:
         """Join the group; *take_ask* returns the ask of a number if it was sent to this actor."""
         super().__init__(subscriptions, subscription, cell, broker)
-        self._hosted = broker.actors.hosted
+        self._hosted = RemoteActors.of(broker).hosted
         self._take_ask = take_ask
 
     @override

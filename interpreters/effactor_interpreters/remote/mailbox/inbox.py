@@ -14,7 +14,7 @@ from effactor.topics.subscription import Subscription
 from effactor.topics.topic import topic
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.json import encode
-from effactor_interpreters.remote.actors import MOST_UNSENT
+from effactor_interpreters.remote.actors import MOST_UNSENT, RemoteActors
 from effactor_interpreters.remote.encoding import codec_of, write_options
 from effactor_interpreters.remote.mailbox.consumer import MailboxConsumer
 from effactor_interpreters.remote.mailbox.outbox import Outbox
@@ -56,7 +56,7 @@ class RedisInbox(Inbox):
         if not isinstance(broker, RedisBroker) or broker.session.place != place:
             broker = topics.others.setdefault(place, mailbox.broker)
         self._broker: RedisBroker = broker
-        self._pending = self._broker.actors.pending
+        self._pending = RemoteActors.of(self._broker).pending
         rules: Any = mailbox.subscription
         codec = codec_of(actor.behavior.message_types, mailbox.codec)
         self._topic = topic(rules.topics.name, object, codec=codec)

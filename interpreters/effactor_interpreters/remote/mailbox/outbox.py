@@ -10,6 +10,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.errors import MailboxFull, MessageDropped
+from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
 from effactor_interpreters.runtime.kernel.closed_mailbox import stopped_error
@@ -54,7 +55,7 @@ class Outbox:
         self._broker = broker
         self._topic = topic
         self._capacity = mailbox.capacity or maxsize
-        self._name = broker.actors.pending.number()
+        self._name = RemoteActors.of(broker).pending.number()
         self._count = 0
         self._refusals = 0  # calls in a row that have stored nothing
         self._call: asyncio.Future[Any] | None = None

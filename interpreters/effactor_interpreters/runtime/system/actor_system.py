@@ -261,7 +261,9 @@ class ActorSystem(Registry, metaclass=_SystemType):
     async def look_up(self, path: str) -> ActorRef[Any]:
         """Find a running actor by its address for other processes."""
         cell = self.local(path)
-        found: ActorRef[Any] = cell.ref if cell else await self.topics.broker.lookup(self, path)
+        found: ActorRef[Any] = (
+            cell.ref if cell else await self.topics.remote_for(path).lookup(self, path)
+        )
         return found
 
     def actors(self) -> dict[str, ActorRef[Any]]:

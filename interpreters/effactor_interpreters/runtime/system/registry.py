@@ -322,8 +322,8 @@ class Registry(Scheduler):
         """Find the living actor that a ref of any origin names."""
         cell = self.cells.get(ref.path)
         if cell is None and "://" in ref.path:
-            found: Cell = self.local(ref.path) or self.topics.broker.remote(self, ref.path)
-            return found
+            path, system = ref.path, cast("ActorSystem", self)
+            return self.local(path) or self.topics.remote_for(path).cell(system, path)
         if cell is None or ref.incarnation is None or ref.incarnation == cell.ref.incarnation:
             return cell
         return None
@@ -333,7 +333,9 @@ class Registry(Scheduler):
         address = remote_address(path)
         if address is None or address.system != self.name:
             return None
-        return self.cells.get(address.path) if self.topics.broker.is_at(address.server) else None
+        remote = self.topics.remote
+        is_here = remote is None or remote.is_at(address.server)
+        return self.cells.get(address.path) if is_here else None
 
     def at(self, path: str) -> ActorRef[Any]:
         """Find a living actor by its path, with or without the system's name in front.

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from effactor.topics.broker import Batch, Broker, Member
     from effactor.topics.subscription import Subscription
     from effactor.topics.topic import Key
+    from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 MOST_WAITING: Final = 10_000
@@ -74,7 +75,23 @@ class Subscriptions:
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
         self.consuming: set[asyncio.Task[None]] = set()  # those that give messages to actors
-        self._detach = broker.attach(self), broker.host(system)
+        self._detach = [broker.attach(self)]
+        self.remote: RemoteActors | None = None  # if the broker reaches actors of other processes
+        if not isinstance(broker, MemoryBroker):
+            from effactor_interpreters.remote.actors import reached_by
+
+            self.remote = reached_by(broker)
+            if self.remote is not None:
+                self._detach.append(self.remote.hosted.add(system))
+
+    def remote_for(self, path: str) -> RemoteActors:
+        """Return `remote`, or raise a RuntimeError that says why *path* cannot be reached."""
+        if self.remote is None:
+            raise RuntimeError(
+                f"{path} is in another process, and the broker of this system cannot reach "
+                "it; write ActorSystem(..., broker=RedisBroker(...))"
+            )
+        return self.remote
 
     def route(self, name: str, sender: Any = None) -> tuple[Cell | Subscriber, ...]:
         """List who receives a message of the topic of this name, without a group."""

@@ -255,7 +255,7 @@ class Activation:
         if isinstance(error, ActiveElsewhere):
             system = self.cell.system
             try:
-                forward(system.topics.broker.remote(system, error.address), item)
+                forward(system.topics.remote_for(error.address).cell(system, error.address), item)
             except Exception as refused:  # only for a tell, whose sender has gone on
                 system.dead_letter(message, error.address, str(refused), UNDELIVERED)
             return
