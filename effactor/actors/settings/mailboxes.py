@@ -60,14 +60,12 @@ class Inbox(ABC):
 
     The runtime calls all methods on the thread of the event loop. If the mailbox is `threaded`, it
     calls them on any thread, but never on two at the same time. The runtime also manages waiting
-    senders, and informs senders of rejected messages.
+    senders, and informs senders of rejected messages. It does not check the results of the
+    methods: a wrong length, or an item that is lost or returned twice, can make the actor hang.
     """
 
     is_elsewhere: bool = False
-    """Whether messages wait at a server: then all go there, also if the actor is idle.
-
-    Such an inbox is not checked, as others are: `close` must end or yield the asks that still wait.
-    """
+    """Whether messages wait at a server: then all go there, also if the actor is idle."""
 
     @abstractmethod
     def put(self, item: Queued) -> Queued | Full | Future[None] | None:
@@ -88,8 +86,7 @@ class Inbox(ABC):
 
         Return the same object that was added, because it carries the reply of an ask. An exception
         is logged, and the runtime calls the method again after a short delay. So a broker that is
-        unreachable for a moment does not stop the actor. The actor stops if the method returns an
-        item twice, or an object that is not an item.
+        unreachable for a moment does not stop the actor.
         """
 
     @abstractmethod
@@ -119,7 +116,8 @@ class Inbox(ABC):
     def close(self) -> Iterator[Queued]:
         """Return the remaining items in order, because the actor has stopped.
 
-        An exception is logged, and the method is called again for the rest, at most twice.
+        An exception is logged, and the method is called again for the rest, at most twice. The
+        sender of an ask that is not returned gets no reply.
 
         Yields:
             Items that the runtime rejects; their senders get `ActorStopped`.

@@ -9,13 +9,12 @@ from functools import partial
 from threading import Lock, get_ident
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.actors.settings.mailboxes import FifoInbox, Full, Inbox, PriorityInbox
+from effactor.actors.settings.mailboxes import FifoInbox, Full, Inbox
 from effactor.errors import MailboxFull, MessageDropped
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.kernel.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.mailbox.barriers import Barriers
-from effactor_interpreters.runtime.mailbox.checked_inbox import CheckedInbox, WrongInbox
 from effactor_interpreters.runtime.messages.dead_letters import (
     Refusal,
     arrived,
@@ -46,9 +45,6 @@ _REST: Final = 0.1
 
 
 _NO_LOCK: Final = nullcontext()
-
-_TRUSTED: Final = frozenset({FifoInbox, PriorityInbox})
-"""Inboxes that need no check of what they return."""
 
 
 @final
@@ -83,8 +79,6 @@ class MessageQueue:
         if inbox is not None and not isinstance(inbox, Inbox):  # pyright: ignore[reportUnnecessaryIsInstance]
             msg = f"{type(mailbox).__name__}.open must return an Inbox or None, got {quoted(inbox)}"
             raise TypeError(msg)
-        if inbox is not None and type(inbox) not in _TRUSTED and not inbox.is_elsewhere:
-            inbox = CheckedInbox(inbox, cell.full_path, cell.system.log)
         threaded = mailbox is not None and mailbox.threaded
         self.cell: ConfiguredCell = cell
         self.configuration: Configuration = configuration
@@ -374,12 +368,7 @@ class MessageQueue:
 
     def _woken(self) -> None:
         """Learn from an inbox, on any thread, that it has something."""
-        self._on_loop(self._came_by_itself)
-
-    def _came_by_itself(self) -> None:
-        if type(self.inbox) is CheckedInbox:
-            self.inbox.more()
-        self._wake()
+        self._on_loop(self._wake)
 
     # ------------------------------------------------------------ in, from other threads
 
@@ -470,9 +459,6 @@ class MessageQueue:
                 taken = self.inbox.take()
                 if self._behind is not None and taken is not None:
                     self._behind.gone(taken)
-        except WrongInbox as error:
-            self._break(error)
-            return None
         except Exception:
             # A broker that is out of reach must not end the actor.
             cell = self.cell
@@ -483,16 +469,6 @@ class MessageQueue:
             cell.system.world.call_later(_REST, self._rested, f"mailbox of {cell.ref.path}")
             return None
         return None if taken is None else self._enveloped(taken)
-
-    def _break(self, error: WrongInbox) -> None:
-        """Stop the actor: its inbox may give it the same message for ever, or none."""
-        cell = self.cell
-        text = "the mailbox of %s does not work correctly, so the actor stops: %s"
-        cell.system.log.error(text, cell.full_path, error)
-        self._resting = True
-        self.items.append(
-            StopRequest("current", "", (f"its mailbox does not work correctly: {error}"))
-        )
 
     def _enveloped(self, item: Queued) -> MessageEnvelope:
         """Put an item into an envelope if it has none: it came from a broker, say."""
@@ -616,7 +592,6 @@ class MessageQueue:
     def _given_up(self, inbox: Inbox) -> list[Queued]:
         """Ask an inbox for what is left, a few times if it fails."""
         left: list[Queued] = []
-        failed = False
         for _ in range(_ATTEMPTS):
             try:
                 for item in inbox.close():
@@ -626,10 +601,6 @@ class MessageQueue:
                 self.cell.system.log.exception("the mailbox of %s failed to close", path)
             else:
                 break
-        else:
-            failed = True
-        if type(inbox) is CheckedInbox:
-            left += inbox.left_behind(failed=failed)
         return left
 
 

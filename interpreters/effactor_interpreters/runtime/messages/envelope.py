@@ -71,7 +71,6 @@ class MessageEnvelope:
     full: Full | None = None  # why the inbox did not take it
     source: str = ""  # path of its sender, where a simulated world keeps them apart
     stream: Any = None  # of replies, if its sender wants one
-    kept_by: Any = None  # the user's own inbox that it waits in
     under_way: Any = None  # a future that is done when a mailbox outside of this process has it
     is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
