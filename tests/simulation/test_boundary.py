@@ -101,6 +101,16 @@ def test_a_clock_shows_virtual_time(name: str) -> None:
     assert read() != expected
 
 
+def test_a_date_of_a_simulation_is_an_ordinary_date() -> None:
+    def looks() -> tuple[Any, ...]:
+        date = by_name.dt.date
+        made = date.today(), date(2001, 2, 3), date.fromisoformat("2001-02-03")
+        kinds = {type(each) for each in made}
+        return kinds, isinstance(BEGIN, date), date in kinds
+
+    assert in_a_handler(looks) == ({type(BEGIN.date())}, True, True)
+
+
 def test_the_module_random_draws_what_a_seed_in_words_gives() -> None:
     """Tokens that were made when it was seeded so stay valid."""
     drawn = simulate(lambda _: (random.random(), random.getrandbits(64)), seed=5).value

@@ -3,11 +3,13 @@
 `time`'s functions are replaced. `datetime.datetime` is written in C and cannot be changed:
 in the user's modules the name stands for `VirtualDatetime` during a campaign, which makes
 and recognises ordinary datetimes, and differs in `now`, `utcnow` and `today` alone.
+From Python 3.15, `date.today` no longer calls `time.time`, so `date` is replaced likewise.
 """
 
 from __future__ import annotations
 
 import datetime as dt
+import sys
 import time
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
+_REAL_DATE = dt.date
 
 
 def _seconds(world: SimulatedWorld) -> float:
@@ -60,7 +63,8 @@ def install(patches: Patches) -> None:
     patches.put(time, "asctime", _with_moment(time.asctime))
     patches.put(time, "strftime", _strftime(time.strftime))
     patches.put(time, "sleep", _sleep(time.sleep))
-    patches.put_for_users(dt.datetime, VirtualDatetime)
+    for real, stand_in in _STAND_INS.items():
+        patches.put_for_users(real, stand_in)
     patches.put_for_users(dt, _module)
 
 
@@ -119,32 +123,46 @@ def _strftime(real: Callable[..., str]) -> Callable[..., str]:
     return strftime
 
 
+def _real(cls: type) -> type[Any] | None:
+    """Return the class that *cls* stands for; None for a user's subclass."""
+    return cls.__base__ if cls is VirtualDatetime or cls is VirtualDate else None
+
+
 class _Recognising(type):
     """Lets a class stand for the real one in every comparison but `is`."""
 
     @override
     def __instancecheck__(cls, instance: object) -> bool:
-        if cls is VirtualDatetime:
-            return isinstance(instance, _REAL)
-        return super().__instancecheck__(instance)
+        real = _real(cls)
+        return isinstance(instance, real) if real else super().__instancecheck__(instance)
 
     @override
     def __subclasscheck__(cls, subclass: type) -> bool:
-        if cls is VirtualDatetime:
-            return issubclass(subclass, _REAL)
-        return super().__subclasscheck__(subclass)
+        real = _real(cls)
+        return issubclass(subclass, real) if real else super().__subclasscheck__(subclass)
 
     @override
     def __eq__(cls, other: object) -> bool:
-        return other is cls or (cls is VirtualDatetime and other is _REAL)
+        return other is cls or other is (_real(cls) or cls)
 
     @override
     def __hash__(cls) -> int:
-        return hash(_REAL) if cls is VirtualDatetime else super().__hash__()
+        real = _real(cls)
+        return hash(real) if real else super().__hash__()
 
     @override
     def __repr__(cls) -> str:
-        return repr(_REAL) if cls is VirtualDatetime else super().__repr__()
+        real = _real(cls)
+        return repr(real) if real else super().__repr__()
+
+
+class VirtualDate(_REAL_DATE, metaclass=_Recognising):
+    """What the name `date` stands for in the user's modules, during a campaign."""
+
+    @override
+    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        """Make a real one; the inherited `today` still reads `time.time` for a subclass."""
+        return _REAL_DATE.__new__(_real(cls) or cls, *args, **kwargs)
 
 
 class VirtualDatetime(_REAL, metaclass=_Recognising):
@@ -188,8 +206,13 @@ class VirtualDatetime(_REAL, metaclass=_Recognising):
         return cls.combine(moment.date(), moment.timetz())
 
 
-VirtualDatetime.__module__ = _REAL.__module__
+VirtualDatetime.__module__ = VirtualDate.__module__ = _REAL.__module__
 VirtualDatetime.__name__ = VirtualDatetime.__qualname__ = _REAL.__qualname__
+VirtualDate.__name__ = VirtualDate.__qualname__ = _REAL_DATE.__qualname__
+
+_STAND_INS: Final[dict[type, type]] = {_REAL: VirtualDatetime}
+if sys.version_info >= (3, 15):
+    _STAND_INS[_REAL_DATE] = VirtualDate
 
 _module: Final = ModuleType("datetime", dt.__doc__)
-vars(_module).update(vars(dt), datetime=VirtualDatetime)
+vars(_module).update(vars(dt) | {real.__name__: each for real, each in _STAND_INS.items()})
