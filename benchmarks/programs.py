@@ -23,6 +23,7 @@ from effactor import (
 )
 from effactor.programs.operations.environment import Random
 from effactor.programs.operations.operation import Operation
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 TOPIC = "programs"
 
@@ -103,7 +104,7 @@ async def operations(effort: Effort) -> list[Row]:
         return run_free(drawing(n), {Random: draw})
 
     async def bare_live_draws() -> float:
-        live = system.table
+        live = system_of(system).table
         total = 0.0
         for _ in range(n):
             operation = free_random()
@@ -111,7 +112,7 @@ async def operations(effort: Effort) -> list[Row]:
         return total
 
     async def bare_numbers() -> int:
-        live = system.table
+        live = system_of(system).table
         number = 0
         while number != n:
             operation = Next(number)
@@ -136,7 +137,7 @@ async def operations(effort: Effort) -> list[Row]:
         return run_free(handle(Count)(count)(counting(n)))
 
     async with ActorSystem("programs") as system:
-        system.table = {**system.table, Next: following}
+        system_of(system).table = {**system_of(system).table, Next: following}
         # All that these operations look at.
         fiber: Any = SimpleNamespace(owner=SimpleNamespace(system=system))
         measured = await compare(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from typing_extensions import override
 
 from effactor.agents import AgentActor
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
@@ -93,7 +94,7 @@ def run(world: World, flow: Flow[Any, Any], given: Any = "x", *, least: float = 
         finally:
             assert least <= loop.time() - begin < least + 1
             check_ends()
-            assert not system.cells
-            assert len(system.timers) == 0
+            assert not system_of(system).cells
+            assert len(system_of(system).timers) == 0
 
     return world.run(body)

@@ -14,6 +14,7 @@ import pytest
 from typing_extensions import TypeVar, override
 
 from effactor.interpreters import ActorSystem, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -108,14 +109,14 @@ class LiveQueued(Live):
     @override
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def queued(system: ActorSystem) -> A:
-            system.renew = lambda: False  # type: ignore[method-assign]
-            drain = system.drain
+            system_of(system).renew = lambda: False  # type: ignore[method-assign]
+            drain = system_of(system).drain
 
             def without_budget() -> None:
                 drain()
-                system.budget = 0
+                system_of(system).budget = 0
 
-            system.drain = without_budget  # type: ignore[method-assign]
+            system_of(system).drain = without_budget  # type: ignore[method-assign]
             return await body(system)
 
         return super().run(queued)
@@ -129,7 +130,7 @@ class LiveInTasks(Live):
     @override
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def in_tasks(system: ActorSystem) -> A:
-            system.native = False
+            system_of(system).native = False
             return await body(system)
 
         return super().run(in_tasks)

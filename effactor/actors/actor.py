@@ -295,7 +295,7 @@ class Actor(Generic[M_contra]):
         """
         from effactor.interpreters import ActorSystem
 
-        return ActorSystem.start_alone(self, name, **options)
+        return ActorSystem._start_alone(self, name, **options)  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
 
     @overload
     def ask(

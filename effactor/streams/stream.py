@@ -247,7 +247,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         """
         from effactor.interpreters import ActorSystem
 
-        return aiter(ActorSystem.here("async for").items(self))
+        return aiter(ActorSystem._here("async for").items(self))  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
 
     @override
     def __repr__(self) -> str:

@@ -42,6 +42,7 @@ from effactor.agents import (
     TaskStatus,
 )
 from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -648,7 +649,7 @@ def test_whoever_is_cancelled_ends_a_run_for_others_too(world: World) -> None:
 @pytest.mark.parametrize("followed", [False, True])
 def test_a_run_has_no_limit_but_its_own(world: World, *, followed: bool) -> None:
     async def body(system: ActorSystem) -> None:
-        system.ask_timeout = 5
+        system_of(system).ask_timeout = 5
         run = AgentSystem(system).run(Slow, 1000.0)
         if followed:
             async for _ in run:

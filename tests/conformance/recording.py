@@ -15,9 +15,9 @@ from typing_extensions import override
 from effactor import events
 from effactor.traces.canonical import canonical
 from effactor.traces.quoting import quoted
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.event_stream import Subscription
 
 FORMAT: Final = 1
@@ -79,7 +79,7 @@ class LiveRecording:
 
     def listen(self, system: ActorSystem) -> None:
         """Record what happens in a system from now on."""
-        self._began = system.loop.time()
+        self._began = system_of(system).loop.time()
         self._subscription = system.events.subscribe(self._heard, *_KINDS)
 
     def _heard(self, event: Any) -> None:
@@ -157,7 +157,7 @@ def record(system: ActorSystem) -> LiveRecording:
         TypeError: If *system* is not an `ActorSystem`.
         RuntimeError: In another thread or event loop than the system's.
     """
-    if not hasattr(system, "events") or not hasattr(system, "loop"):
+    if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
         msg = f"record: system must be an ActorSystem, got {quoted(system)}"
         raise TypeError(msg)
     recording = LiveRecording()

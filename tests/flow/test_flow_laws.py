@@ -41,6 +41,7 @@ from effactor.flow import (
     zip_all,
 )
 from effactor.interpreters import explore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,7 +58,7 @@ def outcome(world: World, flow: AnyFlow, value: Any) -> str:
 
     async def body(system: ActorSystem) -> str:
         result = await system.run_free(flow.to_program(value).attempt())
-        assert not system.cells
+        assert not system_of(system).cells
         return told(result.unwrap()) if isinstance(result, Success) else "failed"
 
     return world.run(body)
@@ -79,7 +80,7 @@ def test_no_order_of_events_changes_how_a_flow_ends(flow: AnyFlow) -> None:
     def scenario(sim: Simulation) -> None:
         result = sim.run(flow.to_program(0).attempt())
         assert (told(result.unwrap()) if isinstance(result, Success) else "failed") == expected
-        assert not sim.system.cells
+        assert not system_of(sim.system).cells
 
     # Messages take less than the second of these flows' timeouts.
     verdict = explore(scenario, schedules=20, time="latency")

@@ -23,6 +23,7 @@ from effactor.flow import (
     race,
 )
 from effactor.interpreters import Simulation, explore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
@@ -94,7 +95,7 @@ def test_a_cancelled_run_interrupts_the_whole_flow(world: World) -> None:
         running.cancel()
         with pytest.raises(asyncio.CancelledError):
             await running
-        assert not system.cells
+        assert not system_of(system).cells
 
     log.clear()
     world.run(body)
@@ -150,7 +151,7 @@ def test_no_schedule_leaves_a_task_without_its_end(strategy: Any) -> None:
         log.clear()
         sim.run(everything().to_program("x"))
         check_ends()
-        assert not sim.system.cells
+        assert not system_of(sim.system).cells
 
     verdict = explore(scenario, schedules=100, seed=1, strategy=strategy)
     assert verdict.ok, verdict

@@ -14,6 +14,7 @@ from worlds import World, in_one_world
 
 from effactor import Actor, MemoryMailbox, Program, handler, pool, pure
 from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 variable: contextvars.ContextVar[str] = contextvars.ContextVar("variable", default="unset")
 
@@ -232,7 +233,7 @@ async def test_a_system_serves_many_tasks_fairly() -> None:
         ref = await system.spawn(Quick)
         clock = iter(range(10**9))
         # A clock of our own: each look at it takes a millisecond.
-        system.world.clock = lambda: next(clock) / 1000  # type: ignore[method-assign]
+        system_of(system).world.clock = lambda: next(clock) / 1000  # type: ignore[method-assign]
         ticking = asyncio.ensure_future(ticker())
         for n in range(400):
             assert await ref.ask(n) == n
@@ -258,15 +259,15 @@ async def test_asks_that_wait_for_the_next_slice_take_no_turns_in_this_one() -> 
 
     async with ActorSystem() as system:
         boss = await system.spawn(Boss)
-        system.world.clock = lambda: now  # type: ignore[method-assign]
+        system_of(system).world.clock = lambda: now  # type: ignore[method-assign]
         turns: list[object] = []
-        make_ready = system.make_ready
+        make_ready = system_of(system).make_ready
 
         def noted(item: object) -> None:
             turns.append(item)
             make_ready(item)
 
-        system.make_ready = noted  # type: ignore[method-assign]
+        system_of(system).make_ready = noted  # type: ignore[method-assign]
         assert await boss.ask(160) == list(range(160))
     # A look at the clock each 16 asks finds each time that the slice is over.
     assert len(turns) < 160 / 16 + 5
@@ -288,8 +289,8 @@ async def test_messages_begin_with_the_variables_of_the_start_whenever_the_slice
         found: set[str] = set()
         for n in range(10):
             # The slice is over when the handler is to begin.
-            system.budget = 1
-            system.world.clock = lambda: math.inf  # type: ignore[method-assign]
+            system_of(system).budget = 1
+            system_of(system).world.clock = lambda: math.inf  # type: ignore[method-assign]
             found.add(await api.ask(str(n)))
         assert found == {"unset"}
 
@@ -322,7 +323,7 @@ async def test_an_idle_actor_answers_on_the_askers_stack() -> None:
 
     async with ActorSystem() as system:
         ref = await system.spawn(Answers)
-        system.deadline = float("inf")  # whatever the machine is doing
+        system_of(system).deadline = float("inf")  # whatever the machine is doing
         coroutine = ref.ask(3)
         with pytest.raises(StopIteration) as stop:
             coroutine.send(None)
@@ -382,7 +383,9 @@ async def test_a_handler_that_exits_the_process_is_not_supervised() -> None:
 
     async with ActorSystem() as system:
         ref = await system.spawn(Exits)
-        system.deadline = float("inf")  # on this stack: in the loop it would end the tests
+        system_of(system).deadline = float(
+            "inf"
+        )  # on this stack: in the loop it would end the tests
         with pytest.raises(SystemExit):
             await ref.ask("x")
         assert not ref.is_alive
@@ -414,7 +417,7 @@ async def test_a_program_without_waits_ends_with_its_actor_that_crashed() -> Non
         ref = await system.spawn(Exits)
         for _ in range(3):
             await asyncio.sleep(0)
-        system.deadline = float("inf")  # as above
+        system_of(system).deadline = float("inf")  # as above
         with pytest.raises(SystemExit):
             await ref.ask("x")
         done = turns

@@ -25,6 +25,7 @@ from effactor import (
     handler,
 )
 from effactor.interpreters import LoggingMiddleware
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -205,7 +206,7 @@ def test_a_handler_that_holds_the_event_loop_is_named(
         loop.set_debug(by == "debug")
         loop.slow_callback_duration = 0.15
         async with ActorSystem("shop", slow=0.15 if by == "slow" else None) as system:
-            world: Any = system.world
+            world: Any = system_of(system).world
             world.clock = clock
             await system.spawn(Sums, "sums")
             report = await system.spawn(Report, "report")
@@ -251,7 +252,7 @@ def test_so_are_programs_and_actors_for_one_message(caplog: pytest.LogCaptureFix
 
     async def main() -> None:
         async with ActorSystem("shop", slow=0.5) as system:
-            world: Any = system.world
+            world: Any = system_of(system).world
             world.clock = clock
             await (await system.spawn(Report, "report")).ask("abc")
 

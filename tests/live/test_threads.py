@@ -31,6 +31,7 @@ from effactor import (
 )
 from effactor.events import Started
 from effactor.interpreters import ActorSystem, VirtualActorRegistry, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -341,7 +342,7 @@ def test_to_cancel_the_future_is_to_withdraw_the_ask() -> None:
             # From here on the others are in the mailbox.
             assert other.ask_threadsafe("x").result(PATIENCE) == "x"
             assert second.cancel()
-            system.loop.call_soon_threadsafe(go.set)
+            system_of(system).loop.call_soon_threadsafe(go.set)
             assert first.result(PATIENCE) is None
             assert third.result(PATIENCE) is None
             done, _ = concurrent.futures.wait([first, second, third, unheard], PATIENCE)
@@ -633,7 +634,7 @@ def test_each_way_that_belongs_to_the_loop_is_refused_elsewhere(where: str, what
         if where == "handler":
             await asyncio.wait_for(things.threaded.ask(Call(misuse)), PATIENCE)
         else:
-            system.budget = 0  # asks have used it up: see the guide on threads
+            system_of(system).budget = 0  # asks have used it up: see the guide on threads
             await in_thread(misuse)
         assert await things.ref.ask("after") == "after"
         await things.end()
@@ -660,10 +661,10 @@ def test_what_only_reads_is_fine_anywhere(what: str) -> None:
 def test_a_stream_of_events_that_a_thread_lets_go_ends_on_the_loop() -> None:
     async def body(system: ActorSystem) -> Any:
         held = [system.events.stream()]
-        assert system.observed
+        assert system_of(system).observed
         await in_thread(held.clear)
         await asyncio.sleep(0.0)
-        return system.observed
+        return system_of(system).observed
 
     assert run(body) is False
 
@@ -708,7 +709,7 @@ def test_another_loop_on_the_same_thread_is_refused_and_nothing_is_lost() -> Non
         ref.tell_nowait("between two runs of its loop")
         first.run_until_complete(asyncio.sleep(0.0))
         # For a moment after its turn an idle actor is asked on the asker's stack.
-        system.deadline = 0.0
+        system_of(system).deadline = 0.0
         second.run_until_complete(misuse(ref))
         assert first.run_until_complete(end(system, ref))[0] == "between two runs of its loop"
     finally:

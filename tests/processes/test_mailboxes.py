@@ -21,6 +21,7 @@ from effactor.interpreters import (
     simulate,
 )
 from effactor.mailboxes import MemoryMailbox
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from processes.conftest import Connect, Run
@@ -84,7 +85,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
             workers: list[ActorRef[int | str]] = []
             for log in logs:
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system.topics.broker, "inbox")
+                box = RedisMailbox(system_of(system).topics.broker, "inbox")
                 workers.append(await system.spawn(partial(Worker, log, 0.1), mailbox=box))
             for number in range(10):
                 await workers[number % 2].tell(number)
@@ -201,7 +202,7 @@ def test_an_ask_gets_its_reply_from_the_actor_that_takes_the_messages(run: Run) 
             replies: list[str] = []
             for log in logs:
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system.topics.broker, "inbox")
+                box = RedisMailbox(system_of(system).topics.broker, "inbox")
                 worker = await system.spawn(partial(Worker, log), mailbox=box)
                 replies.append(await worker.ask(len(replies)))
                 with pytest.raises(ValueError, match="bad"):
@@ -249,7 +250,7 @@ def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
             workers: list[ActorRef[int | str]] = []
             for _ in range(2):
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system.topics.broker, "inbox", lease=2)
+                box = RedisMailbox(system_of(system).topics.broker, "inbox", lease=2)
                 workers.append(await system.spawn(lambda: Worker(log, 7), mailbox=box))
             await workers[0].tell(1)
             await asyncio.sleep(30)

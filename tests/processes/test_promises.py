@@ -28,6 +28,7 @@ from effactor.interpreters import (
     VirtualActorRegistry,
 )
 from effactor.topics import Subscription
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -149,7 +150,7 @@ class Gated(Actor[int]):
         self.handled.put_nowait(message)
 
     async def start_in(self, system: ActorSystem) -> None:
-        broker = system.topics.broker
+        broker = system_of(system).topics.broker
         mailbox = RedisMailbox(broker, "box") if self.kind == "mailbox" else None
         await system.spawn(lambda: self, "worker", mailbox=mailbox)
         await broker.start()  # until the server knows its subscription

@@ -45,6 +45,7 @@ from effactor import (
 )
 from effactor.actors.settings.spawn_options import Props
 from effactor.interpreters import ActorSystem, explore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
@@ -740,7 +741,7 @@ def test_what_ignores_its_end_is_left_behind(world: World) -> None:
         asks = [begin(ref.ask(Nap(1000.0))) for _ in range(3)]
         await asyncio.sleep(0.5)
         await system.shutdown("now", timeout=1.0)
-        assert not system.cells
+        assert not system_of(system).cells
         return [await outcome(ask) for ask in asks]
 
     got = world.run(body)
@@ -1321,7 +1322,7 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
             ref = await system.spawn(lambda: Hub(Log()), "hub", reentrant=True)
             naps = [begin(ref.ask(Nap(0.05))) for _ in range(300)]
             await asyncio.sleep(0.01)
-            cell: Any = system.cells["/hub"]
+            cell: Any = system_of(system).cells["/hub"]
             routees = cell.leads.routees = Routees(cell.leads.routees)
             await system.shutdown("after_current")
             await asyncio.gather(*naps)

@@ -12,6 +12,7 @@ from worlds import World, in_one_world
 
 from effactor import Actor, ActorRef, ActorStopped, Cancellable, Message, handler
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 START = [0.0]
@@ -73,7 +74,7 @@ def run(world: World, body: Any) -> Any:
         clock = await system.spawn(Clock, "clock")
         other = await system.spawn(Clock, "other")
         answer = await body(system, clock, other)
-        assert len(system.timers) == 0
+        assert len(system_of(system).timers) == 0
         return answer
 
     return world.run(started)
@@ -84,7 +85,7 @@ def test_schedule_once_tells_the_actor_itself_or_another(world: World) -> None:
         await clock.ask(schedule_once(30, Tick(1)))
         await clock.ask(schedule_once(12.0, Tick(2), other))
         await clock.ask(schedule_once(0, Tick(3), to=clock))
-        assert len(system.timers) in (2, 3)
+        assert len(system_of(system).timers) in (2, 3)
         await asyncio.sleep(50)
 
     run(world, body)
@@ -176,7 +177,7 @@ def test_what_nobody_hears_is_a_dead_letter(world: World) -> None:
         await other.stop()
         await asyncio.sleep(70)
         letters = sorted((d.message.n, d.target) for d in system.dead_letters)
-        left = len(system.timers)
+        left = len(system_of(system).timers)
         assert by_path.cancel()
         return letters, left
 
@@ -274,7 +275,7 @@ def test_whoever_was_busy_for_long_gets_one_tick_for_all_that_were_due() -> None
         START[0] = 0
         clock = await sim.system.spawn(Clock, "clock")
         timer = await clock.ask(every(10, Tick(1)))
-        simulated: Any = sim.system.world
+        simulated: Any = system_of(sim.system).world
         simulated.skip(35)
         await asyncio.sleep(10)
         timer.cancel()
@@ -290,7 +291,7 @@ def test_a_crash_ends_the_timers_of_its_actor() -> None:
         other = sim.spawn(Clock, "other")
         sim.run(clock.free_ask(every(5, Tick(1), other)))
         sim.crash(clock)
-        assert len(sim.system.timers) == 0
+        assert len(system_of(sim.system).timers) == 0
         sim.settle()
 
     simulated = simulate(scenario)

@@ -37,6 +37,7 @@ from effactor import (
 from effactor.interpreters import Simulation, simulate
 from effactor.programs.concurrency.race import race
 from effactor.programs.concurrency.zip import zip_
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 A = TypeVar("A")
 
@@ -73,7 +74,7 @@ async def rest(system: ActorSystem) -> None:
 
 def interrupt_latest(system: ActorSystem) -> None:
     """Interrupt the run that began last, before it has another turn."""
-    next(reversed(system.runs)).fiber.interrupt()
+    next(reversed(system_of(system).runs)).fiber.interrupt()
 
 
 async def cancelled(task: asyncio.Future[Any]) -> bool:
@@ -325,7 +326,7 @@ def test_an_interrupted_getter_hands_on_to_one_who_waits_behind_it(world: World)
         queue: Queue[int] = Queue()
         one, other = started(system, queue.get()), started(system, queue.get())
         await rest(system)
-        first = next(iter(system.runs)).fiber
+        first = next(iter(system_of(system).runs)).fiber
         await system.run_free(queue.put(1))
         first.interrupt()
         assert await cancelled(one)
@@ -355,7 +356,7 @@ def test_a_putter_that_was_let_in_and_interrupted_has_put_nothing(world: World) 
         await system.run_free(queue.put(0))
         one = started(system, queue.put(1))
         await rest(system)
-        fiber = next(reversed(system.runs)).fiber
+        fiber = next(reversed(system_of(system).runs)).fiber
         other = started(system, queue.put(2))
         await rest(system)
         await system.run_free(queue.get())  # lets `one` in, which has yet to go on
@@ -373,7 +374,7 @@ def test_an_item_that_somebody_has_taken_stays_put(world: World) -> None:
         await system.run_free(queue.put(0))
         one = started(system, queue.put(1))
         await rest(system)
-        fiber = next(reversed(system.runs)).fiber
+        fiber = next(reversed(system_of(system).runs)).fiber
         assert await system.run_free(take(queue, 2)) == [0, 1]
         fiber.interrupt()
         assert await cancelled(one)
@@ -536,7 +537,7 @@ def test_permits_handed_to_an_interrupted_program_go_to_the_next_one(world: Worl
         await rest(system)
         second = started(system, one.with_permit(note("second")))
         await rest(system)
-        fibers.append(next(reversed(system.runs)).fiber)
+        fibers.append(next(reversed(system_of(system).runs)).fiber)
         third = started(system, one.with_permit(note("third")))
         await rest(system)
         await system.run_free(held.succeed(None))
@@ -698,7 +699,7 @@ def test_a_handle_that_nobody_holds_is_forgotten() -> None:
         async with ActorSystem("one") as system:
             await system.run_free(many())
             gc.collect()
-            return len(system.coordination)
+            return len(system_of(system).coordination)
 
     assert asyncio.run(main()) == 0
 

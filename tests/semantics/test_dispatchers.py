@@ -27,6 +27,7 @@ from effactor import (
 )
 from effactor.events import Started
 from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -76,7 +77,7 @@ class Blocking(Actor[Any]):
 
     @handler
     async def items(self, message: Items) -> AsyncIterator[int]:
-        assert asyncio.get_running_loop() is self.context.system.loop
+        assert asyncio.get_running_loop() is system_of(self.context.system).loop
         for n in range(3):
             await asyncio.sleep(1.0)
             yield n
@@ -116,7 +117,7 @@ def test_a_program_or_coroutine_that_it_returns_runs_on_the_loop(world: World) -
 
         async def awaiting(_actor: Blocking) -> Any:
             await asyncio.sleep(1.0)
-            return asyncio.get_running_loop() is system.loop
+            return asyncio.get_running_loop() is system_of(system).loop
 
         program = await ref.ask(Work(sleeping))
         return program, await ref.ask(Work(awaiting))
@@ -225,7 +226,7 @@ def test_w14_an_actor_of_coroutines_alone_is_refused(world: World) -> None:
             await system.spawn(Loopy, dispatcher="thread")
         with pytest.raises(ValueError, match="dispatcher must be one of 'thread', got 'io'"):
             await system.spawn(Blocking, dispatcher="io")
-        assert not system.cells
+        assert not system_of(system).cells
 
     world.run(body)
 

@@ -28,6 +28,7 @@ from effactor import (
     race,
 )
 from effactor.interpreters import ActorSystem, dry_run, explore, simulate, step
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
@@ -105,7 +106,7 @@ async def seconds_of(system: ActorSystem, program: Program[Any, Any]) -> tuple[A
     clock = asyncio.get_running_loop().time
     begin = clock()
     got = await system.run_free(program.lash(lambda error: free_sleep(0).map(lambda _: error)))
-    assert not system.cells
+    assert not system_of(system).cells
     return got, round(clock() - begin)
 
 
@@ -116,7 +117,7 @@ async def seconds_of(system: ActorSystem, program: Program[Any, Any]) -> tuple[A
 def test_outside_of_actors_it_is_a_child_of_the_system(world: World, kind: type[Quick]) -> None:
     async def main(system: ActorSystem) -> Any:
         answers = [await system.run_free(free_ask(kind, Work(n))) for n in range(2)]
-        assert not system.cells
+        assert not system_of(system).cells
         return answers
 
     assert world.run(main) == [0, 1]
@@ -130,7 +131,7 @@ def test_in_a_handler_it_is_a_child_of_that_actor(world: World, kind: type[Quick
     async def main(system: ActorSystem) -> Any:
         boss = await system.spawn(Runs, "boss")
         answer = await boss.ask(free_ask(kind, Work(7)).map(lambda n: n + 1))
-        assert list(system.cells) == ["/boss"]
+        assert list(system_of(system).cells) == ["/boss"]
         return answer
 
     assert world.run(main) == 8
@@ -333,7 +334,7 @@ def test_what_they_leave_ends_with_them(world: World) -> None:
         alone = [(await seconds_of(system, free_ask(Meddles, way)))[0] for way in ways]
         together, _ = await seconds_of(system, gather([free_ask(Meddles, way) for way in ways]))
         assert alone == together
-        assert len(system.timers) == 0
+        assert len(system_of(system).timers) == 0
         return alone
 
     assert world.run(main) == [*ways[:-1], 1]
@@ -350,7 +351,7 @@ def test_one_that_stops_its_parent_interrupts_all_of_them(world: World) -> None:
         with pytest.raises(ActorStopped):
             await boss.ask(gather([*asks, *[free_ask(Meddles, "late")] * 20, free_sleep(50)]))
         await boss.join()
-        assert not system.cells
+        assert not system_of(system).cells
         return asyncio.get_running_loop().time() < 1
 
     assert world.run(main)

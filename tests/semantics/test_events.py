@@ -53,6 +53,7 @@ from effactor.events import (
 )
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -704,7 +705,7 @@ def test_wrong_listeners_and_kinds_are_refused(world: World) -> None:
         stream: Any = system.events.stream
         with pytest.raises(ValueError, match="capacity"):
             stream(capacity=0)
-        assert not system.observed
+        assert not system_of(system).observed
 
     world.run(body)
 
@@ -727,7 +728,7 @@ def test_a_stream_of_events_forgets_the_oldest_and_counts_them(world: World) -> 
             await ref.ask(Job(10))
             assert (await waits).message == Job(10)
         assert [event async for event in stream] == []
-        assert not system.observed
+        assert not system_of(system).observed
 
     world.run(body)
 
@@ -772,7 +773,7 @@ def test_a_stream_of_events_that_is_left_listens_no_longer(world: World) -> None
         assert (await task).message == Job(1)
         del task
         gc.collect()
-        assert not system.observed
+        assert not system_of(system).observed
 
     world.run(body)
 

@@ -52,6 +52,7 @@ from effactor import (
 )
 from effactor.interpreters import dry_run, simulate
 from effactor.programs import operations as ops
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from effactor.interpreters import ActorSystem, Simulation
@@ -277,7 +278,7 @@ async def effects_of(system: ActorSystem, value: Program[Any, Any]) -> Any:
     outcome = observed(await system.run_free(value.exit()))
     # Tells may still be under way in the simulator; time passes only after them.
     await system.run_free(free_sleep(1))
-    actors: dict[str, Any] = {path: cell.actor for path, cell in system.cells.items()}
+    actors: dict[str, Any] = {path: cell.actor for path, cell in system_of(system).cells.items()}
     states = [(path, actor.n) for path, actor in actors.items()]
     # In order for each actor; what runs at once is on different ones.
     letters: dict[str, list[object]] = {path: [] for path in NAMES}

@@ -38,6 +38,7 @@ from effactor import (
     program,
 )
 from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -188,7 +189,7 @@ def test_an_actor_restarts_without_a_limit_unless_one_is_set(world: World) -> No
 
 def test_too_many_restarts_stop_the_actor(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        system.strategy = OneForOneStrategy(max_restarts=3)
+        system_of(system).strategy = OneForOneStrategy(max_restarts=3)
         ref = await system.spawn(Worker)
         for _ in range(4):
             await ref.tell(Job("crash"))
@@ -639,7 +640,7 @@ def test_a_hook_that_looks_closed_has_failed_and_no_more(world: World) -> None:
         await ref.stop()
         await ref.join()
         assert log == ["on_stopped"]
-        assert not system.cells
+        assert not system_of(system).cells
 
     world.run(body)
 
@@ -705,7 +706,7 @@ def test_a_hook_that_is_an_async_generator_is_a_failed_start(world: World) -> No
     async def body(system: ActorSystem) -> None:
         with pytest.raises(TypeError, match="a hook of /sim/a returned the async generator"):
             await system.spawn(Yields, "a")
-        assert not system.cells
+        assert not system_of(system).cells
 
     world.run(body)
 
@@ -927,7 +928,7 @@ def test_a_cancelled_spawn_has_started_nothing_and_its_name_is_free(
         spawning.cancel()
         with pytest.raises(asyncio.CancelledError):
             await spawning
-        assert not system.cells
+        assert not system_of(system).cells
         # Not before it has cleaned up; in a simulation it may not even have begun.
         assert log in (["left"], [] if after == 0 else ["left"])
         log.clear()
@@ -953,7 +954,7 @@ def test_an_interrupted_program_goes_on_when_what_it_spawned_has_stopped(world: 
         first = await system.run_free(spawns)
         assert isinstance(first.failure(), Timeout)
         assert log == ["left"]
-        assert not system.cells
+        assert not system_of(system).cells
         ref = await system.run_free(free_spawn(Slow, "slow"))
         return await ref.ask(2)
 

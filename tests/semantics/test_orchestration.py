@@ -25,6 +25,7 @@ from effactor import (
     handler,
 )
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -145,8 +146,8 @@ def run(world: World, body: Any, *, boss: Any = Boss) -> Any:
         try:
             return await ref.ask(inside)
         finally:
-            assert list(system.cells) == ["/boss"]
-            assert len(system.timers) == 0
+            assert list(system_of(system).cells) == ["/boss"]
+            assert len(system_of(system).timers) == 0
 
     return world.run(main)
 
@@ -450,7 +451,7 @@ def test_stopping_the_actor_now_interrupts_all_of_it(world: World, how: str) -> 
         await boss.join()
         with pytest.raises(ActorStopped, match="being handled"):
             await reply
-        assert not system.cells
+        assert not system_of(system).cells
         return round(asyncio.get_running_loop().time() - begin)
 
     assert world.run(main) == 1
@@ -635,7 +636,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
             else:
                 assert got in (1, 4, 3, 5)
         await boss.join()
-        assert list(system.cells) == ["/helper"]
+        assert list(system_of(system).cells) == ["/helper"]
         assert await helper.ask(Work(9)) == 9
 
     verdict = explore(scenario, schedules=300, seed=1, time="async")
@@ -649,7 +650,7 @@ def test_a_crash_in_the_middle_leaves_nothing() -> None:
         fiber = sim.run(boss.free_ask(Go("sequence")).attempt().timeout(0.5).attempt().map(str))
         sim.crash(boss)
         sim.settle()
-        assert list(sim.system.cells) == ["/helper"], fiber
+        assert list(system_of(sim.system).cells) == ["/helper"], fiber
 
     for seed in range(20):
         got = simulate(scenario, seed=seed)

@@ -31,6 +31,7 @@ from effactor import (
     pool,
 )
 from effactor.interpreters import ActorSystem, explore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -198,7 +199,7 @@ def test_a_worker_that_stops_is_not_replaced_and_the_last_one_ends_the_pool(worl
         await last.stop()
         await ref.join()
         error = await outcome(ref.ask(Job()))
-        assert not system.cells
+        assert not system_of(system).cells
         return gone, left, error
 
     gone, left, error = world.run(body)
@@ -361,7 +362,7 @@ def test_a_worker_that_fails_to_start_fails_the_spawn_and_leaves_nothing(world: 
 
     async def body(system: ActorSystem) -> Any:
         error = await outcome(system.spawn(pool(lambda: Lame(log), 3), "pool"))
-        assert not system.cells
+        assert not system_of(system).cells
         good = await system.spawn(pool(lambda: Worker(Log()), 1), "pool")
         return error, await good.ask(Job())
 
@@ -380,7 +381,7 @@ def test_a_worker_that_cannot_be_made_fails_the_spawn(world: World) -> None:
             raise KeyError("bad")
 
         error = await outcome(system.spawn(pool(bad, 3), "pool"))
-        assert not system.cells
+        assert not system_of(system).cells
         return error
 
     assert isinstance(world.run(body), KeyError)
@@ -508,7 +509,7 @@ def test_a_stop_policy_of_the_workers_is_the_pool_s(world: World, policy: StopPo
         await ref.ask(Job(0.0))
         got = await slow
         await ref.join()
-        assert not system.cells
+        assert not system_of(system).cells
         return got
 
     assert world.run(body) in paths("/pool", 2)
@@ -607,7 +608,7 @@ def test_a_pool_s_workers_do_not_overlap_with_themselves(how: dict[str, Any]) ->
                 await system.spawn(pool(lambda: Worker(Log()), 2), **how)
             with pytest.raises(ValueError, match="Wide is declared reentrant"):
                 await system.spawn(pool(Wide, 2))
-            assert not system.cells
+            assert not system_of(system).cells
 
     asyncio.run(main())
 
@@ -622,7 +623,7 @@ def test_in_every_order_a_pool_loses_nothing() -> None:
         assert sum(isinstance(each, str) for each in got) == 4
         await ref.stop()
         await ref.join()
-        assert not sim.system.cells
+        assert not system_of(sim.system).cells
 
     verdict = explore(scenario, schedules=200)
     assert verdict.ok, verdict.failure and verdict.failure.explain()

@@ -28,6 +28,7 @@ from effactor import (
     scoped,
 )
 from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[str] = []
 
@@ -156,7 +157,7 @@ def test_an_interrupt_while_it_starts_leaves_no_actor_behind(world: World) -> No
     async def body(system: ActorSystem) -> Any:
         await system.run_free(scoped(free_spawn(Slow, "slow")).timeout(1).exit())
         log.append("run ended")
-        assert not system.cells
+        assert not system_of(system).cells
 
     world.run(body)
     # It never started, so there is nothing for its `on_stopped` to undo.

@@ -27,6 +27,7 @@ from effactor import (
     handler,
 )
 from effactor.interpreters import ActorSystem, VirtualActorRegistry
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)
@@ -120,7 +121,7 @@ INSIDE: dict[str, Callable[[Any, Any, Any], Any]] = {
 
 def _registry(actor: Any) -> VirtualActorRegistry:
     system = actor.context.system
-    return system.virtual_actors or VirtualActorRegistry(system)
+    return system_of(system).virtual_actors or VirtualActorRegistry(system)
 
 
 class Sends(Actor[Send]):

@@ -37,6 +37,7 @@ from effactor.interpreters import (
     explore,
     simulate,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -431,7 +432,7 @@ def test_another_shutdown_ends_the_wait_for_a_condition(world: World) -> None:
         given_up = await later(system.shutdown(When(lambda: False), timeout=None))
         given_up.cancel()
         await asyncio.sleep(1)
-        assert not system.closing
+        assert not system_of(system).closing
         began = now()
         await system.shutdown()
         await waiting
@@ -520,7 +521,7 @@ def test_cancelling_a_call_does_not_stop_the_shutdown(world: World) -> None:
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(system.shutdown(), 1)
         await asyncio.sleep(5)
-        return a.is_alive, list(system.cells)
+        return a.is_alive, list(system_of(system).cells)
 
     assert world.run(body) == (False, [])
     assert log == ["a slept", "a echo", "a stopped"]
@@ -605,7 +606,7 @@ def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang_o13(world: World, wh
         with pytest.raises(Exception, match="call shutdown outside of actors"):
             await a.ask(Job(what))
         assert now() - began < 1
-        assert not system.closing
+        assert not system_of(system).closing
         return await a.ask(Job("echo", "alive"))
 
     assert world.run(body) == "alive"
@@ -718,7 +719,7 @@ def test_an_actor_that_is_left_behind_answers_the_ask_it_handles(world: World) -
         for task in (inline, queued):
             with pytest.raises(ActorStopped, match="was being handled"):
                 await task
-        return list(system.cells)
+        return list(system_of(system).cells)
 
     assert world.run(body) == []
     assert "stubborn" in log
@@ -747,7 +748,7 @@ def test_names_are_free_again_once_stopped_w9(world: World) -> None:
             await system.spawn(Worker, "a")
         await first.stop()
         await first.join()
-        assert "/a" not in system.cells
+        assert "/a" not in system_of(system).cells
         second = await system.spawn(Worker, "a")
         assert first != second
         return await second.ask(Job("echo", 2)), await system.run_free(
@@ -777,7 +778,7 @@ def test_a_spawn_that_fails_leaks_nothing(world: World) -> None:
         for make in (Unstartable, lambda: Unstartable("init")):
             with pytest.raises(OSError, match=r"init|started"):
                 await system.spawn(make, "u")
-            assert list(system.cells) == []
+            assert list(system_of(system).cells) == []
         return await system.spawn(Worker, "u")
 
     assert world.run(body).name == "u"
@@ -825,7 +826,7 @@ def test_a_drain_loses_nothing_and_always_ends() -> None:
         await first.tell((6, others))
         await system.shutdown(timeout=None)
         assert Node.handled == 7 + 3, Node.handled
-        assert not system.cells
+        assert not system_of(system).cells
         assert not system.dead_letters
 
     verdict = explore(scenario, schedules=150, time="latency")
@@ -843,9 +844,9 @@ def test_a_shutdown_in_the_middle_answers_every_ask() -> None:
             for what, value in (("echo", 1), ("sleep", 1), ("pass on", [other]))
         ]
         modes: list[ShutdownMode] = ["drain", "after_current", "now", When(lambda: len(log) > 1)]
-        mode = modes[system.world.random.randrange(4)]
+        mode = modes[system_of(system).world.random.randrange(4)]
         await system.shutdown(mode, timeout=3)
-        assert not system.cells
+        assert not system_of(system).cells
         await asyncio.gather(*asks, return_exceptions=True)  # a hang is a Deadlock here
 
     verdict = explore(scenario, schedules=150, time="async")

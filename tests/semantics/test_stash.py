@@ -37,6 +37,7 @@ from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 from effactor.programs.concurrency.fork import Fiber
 from effactor.programs.concurrency.parallel import gather
 from effactor.programs.concurrency.race import race
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -293,10 +294,10 @@ def test_a_declared_failure_after_stash_is_the_reply(world: World) -> None:
 def test_a_defect_after_stash_is_the_reply_and_supervised(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         door = await system.spawn(Door, "door")
-        before = system.cells["/door"].actor
+        before = system_of(system).cells["/door"].actor
         got = await outcome(door.ask(Enter("ann", "crashes")))
         await door.ask(Act("done"))
-        restarted = system.cells["/door"].actor is not before
+        restarted = system_of(system).cells["/door"].actor is not before
         return got, restarted, await door.ask(Open())
 
     got, restarted, n = world.run(body)

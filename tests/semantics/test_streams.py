@@ -40,6 +40,7 @@ from effactor import (
     scoped,
 )
 from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -238,7 +239,7 @@ def test_a_failure_after_the_last_item_that_was_taken_is_told(
 ) -> None:
     async def body(system: ActorSystem) -> None:
         told: list[Any] = []
-        outer: Any = system.world
+        outer: Any = system_of(system).world
         outer.failed = lambda *failure: told.append(failure[-1])  # pyright: ignore[reportUnknownLambdaType]
         ref, _ = await counter(system)
         count = Count(2, error=error)
@@ -799,7 +800,7 @@ def test_a_timeout_is_for_each_item(world: World) -> None:
 def test_the_systems_default_timeout_counts_for_streams(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         ref, _ = await counter(system)
-        system.ask_timeout = 3
+        system_of(system).ask_timeout = 3
         with pytest.raises(AskTimeout):
             await anext(ref.ask_stream(Count(5, 4)))
         failed = await system.run_free(
@@ -1045,7 +1046,7 @@ def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
                     yield from replies.close()
                 kept[:] = [
                     run.fiber.scope.finalizers if run.fiber.scope is not None else []
-                    for run in system.runs
+                    for run in system_of(system).runs
                 ]
 
         await system.run_free(opens())
@@ -1513,7 +1514,7 @@ def test_the_stop_of_the_parent_ends_the_child_of_its_stream(world: World) -> No
         await parent.stop("now")
         await parent.join()
         assert Child.ended <= 1  # in a simulation the message may come too late
-        assert [path for path in system.cells if path.startswith("/parent")] == []
+        assert [path for path in system_of(system).cells if path.startswith("/parent")] == []
 
     world.run(body)
 

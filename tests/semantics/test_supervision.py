@@ -36,6 +36,7 @@ from effactor import (
     spaced,
 )
 from effactor.interpreters import explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -271,7 +272,7 @@ def test_w18_a_failing_ephemeral_child_is_not_restarted_first_and_leaves_nothing
         @handler
         async def serve(self, message: Sleep) -> bool:
             child = await self.context.spawn(lambda: Child("e"))
-            instances.append(weakref.ref(self.context.system.cells[child.path].actor))
+            instances.append(weakref.ref(system_of(self.context.system).cells[child.path].actor))
             await crash(child)
             await child.join()
             return True
@@ -283,8 +284,8 @@ def test_w18_a_failing_ephemeral_child_is_not_restarted_first_and_leaves_nothing
         boss = await system.spawn(lambda: Spawner(strategy, []), "boss")
         for _ in range(3):
             assert await boss.ask(Sleep(0))
-        assert len(system.cells) == 1
-        recovery = system.cells["/boss"].cold_state.recovery_made
+        assert len(system_of(system).cells) == 1
+        recovery = system_of(system).cells["/boss"].cold_state.recovery_made
         assert recovery is None or recovery.of_children is None
         assert not await boss.ask(Children())
 
@@ -318,7 +319,7 @@ def test_w20_a_failed_start_stops_the_children_it_has_spawned(world: World) -> N
     async def body(system: ActorSystem) -> None:
         with pytest.raises(OSError, match="no database"):
             await system.spawn(lambda: HalfStarted(None), "boss")
-        assert not system.cells
+        assert not system_of(system).cells
 
     run(world, body)
     assert {"a1 stopped", "b1 stopped", "c1 stopped"} <= set(log)
@@ -332,7 +333,7 @@ def test_w20_a_failed_restart_stops_the_children_it_has_spawned(world: World) ->
         boss = await system.spawn(lambda: HalfStarted(None), "boss")
         await crash(boss)
         await asyncio.sleep(1)
-        assert list(system.cells) == ["/boss"]
+        assert list(system_of(system).cells) == ["/boss"]
 
     run(world, body)
     assert log.count("boss stopped") == 1
@@ -458,7 +459,7 @@ def test_while_an_actor_fails_to_start_its_children_and_its_errors_are_its_own(
 def test_who_sets_a_limit_gets_a_stop_if_a_restart_fails(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         Depends.away = False
-        system.strategy = OneForOneStrategy(max_restarts=5)
+        system_of(system).strategy = OneForOneStrategy(max_restarts=5)
         child = await system.spawn(Depends)
         with pytest.raises(ValueError, match="fail"):
             await child.ask("fail")
@@ -827,7 +828,7 @@ def test_a_restart_counts_until_its_window_is_over(pause: float, left: list[str]
 
 def test_a_group_at_the_root_is_all_actors_without_a_parent(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        system.strategy = AllForOneStrategy(max_restarts=1)
+        system_of(system).strategy = AllForOneStrategy(max_restarts=1)
         a = await system.spawn(lambda: Child("a"))
         b = await system.spawn(lambda: Child("b"))
         await b.ask(Count())
@@ -1062,7 +1063,9 @@ def test_a_back_off_delays_each_restart_longer_until_it_is_another(world: World)
         waited: list[float] = []
         clock = asyncio.get_running_loop().time
         for first in (2.0, 2.0, 2.0, 3.0):
-            system.strategy = OneForOneStrategy(max_restarts=None, backoff=exponential(first))
+            system_of(system).strategy = OneForOneStrategy(
+                max_restarts=None, backoff=exponential(first)
+            )
             before = clock()
             await crash(ref)
             waited.append(await ref.ask(Now()) - before)
@@ -1073,7 +1076,9 @@ def test_a_back_off_delays_each_restart_longer_until_it_is_another(world: World)
 
 def test_a_back_off_begins_afresh_after_a_window_without_restarts(world: World) -> None:
     async def body(system: ActorSystem) -> list[float]:
-        system.strategy = OneForOneStrategy(within_seconds=20.0, backoff=exponential(2.0))
+        system_of(system).strategy = OneForOneStrategy(
+            within_seconds=20.0, backoff=exponential(2.0)
+        )
         ref = await system.spawn(Timed)
         waited: list[float] = []
         clock = asyncio.get_running_loop().time
@@ -1091,7 +1096,7 @@ def test_a_back_off_begins_afresh_after_a_window_without_restarts(world: World) 
 
 def test_mail_waits_during_a_back_off_and_timeouts_work(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        system.strategy = OneForOneStrategy(backoff=spaced(50.0))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(50.0))
         ref = await system.spawn(Timed)
         await crash(ref)
         patient = [asyncio.ensure_future(ref.ask(Count())) for _ in range(3)]
@@ -1104,7 +1109,7 @@ def test_mail_waits_during_a_back_off_and_timeouts_work(world: World) -> None:
 
 def test_where_the_back_off_is_over_the_actor_stops(world: World) -> None:
     async def body(system: ActorSystem) -> None:
-        system.strategy = OneForOneStrategy(backoff=spaced(1.0) & recurs(2))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(1.0) & recurs(2))
         ref = await system.spawn(Child)
         for _ in range(3):
             await crash(ref)
@@ -1124,7 +1129,7 @@ def test_a_stop_during_a_back_off_ends_it_at_once(world: World, mode: Any) -> No
     async def body(system: ActorSystem) -> float:
         clock = asyncio.get_running_loop().time
         before = clock()
-        system.strategy = OneForOneStrategy(backoff=spaced(1e6))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(1e6))
         ref = await system.spawn(Child)
         await crash(ref)
         asked = asyncio.ensure_future(ref.ask(Count()))
@@ -1146,7 +1151,7 @@ def test_a_graceful_stop_ends_a_back_off_and_what_was_sent_before_it_is_handled(
     async def body(system: ActorSystem) -> Any:
         clock = asyncio.get_running_loop().time
         before = clock()
-        system.strategy = OneForOneStrategy(backoff=spaced(1e6))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(1e6))
         ref = await system.spawn(Child)
         ref.tell_nowait(Crash())
         asked = ref.ask_nowait(Count())
@@ -1171,7 +1176,7 @@ def test_a_graceful_stop_ends_a_back_off_and_what_was_sent_before_it_is_handled(
 def test_nothing_is_delayed_in_a_shutdown_that_has_begun(world: World) -> None:
     async def body(system: ActorSystem) -> float:
         clock = asyncio.get_running_loop().time
-        system.strategy = OneForOneStrategy(backoff=spaced(500.0))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(500.0))
         ref = await system.spawn(Child, "root")
         slow = ref.ask_nowait(Sleep(2))
         ref.tell_nowait(Crash())
@@ -1203,7 +1208,7 @@ def test_a_child_that_fails_while_its_parent_stops_does_not_back_off(world: Worl
 def test_shutdown_does_not_wait_for_a_back_off(world: World) -> None:
     async def body(system: ActorSystem) -> float:
         strategy = OneForOneStrategy(backoff=spaced(500.0))
-        system.strategy = strategy
+        system_of(system).strategy = strategy
         ref = await system.spawn(Child, "root")
         _, a = await spawned(system, strategy, names=["a"])
         await crash(ref)
@@ -1211,7 +1216,7 @@ def test_shutdown_does_not_wait_for_a_back_off(world: World) -> None:
         await asyncio.sleep(1)
         before = asyncio.get_running_loop().time()
         await system.shutdown(timeout=400.0)
-        assert not system.cells
+        assert not system_of(system).cells
         return asyncio.get_running_loop().time() - before
 
     assert run(world, body) < 400
@@ -1224,7 +1229,7 @@ def test_with_a_back_off_a_failed_restart_is_tried_again(world: World) -> None:
     HalfStarted.attempts, HalfStarted.failing = 0, (2, 3)
 
     async def body(system: ActorSystem) -> Any:
-        system.strategy = OneForOneStrategy(backoff=exponential(1.0), max_restarts=5)
+        system_of(system).strategy = OneForOneStrategy(backoff=exponential(1.0), max_restarts=5)
         boss = await system.spawn(lambda: HalfStarted(None), "boss")
         await crash(boss)
         return await boss.ask(Children())
@@ -1241,7 +1246,7 @@ def test_where_there_is_nothing_to_resume_a_restart_is_tried_again(world: World)
 
     async def body(system: ActorSystem) -> Any:
         decider = {ValueError: Directive.RESTART, OSError: Directive.RESUME}
-        system.strategy = OneForOneStrategy(backoff=spaced(1.0), decider=decider)
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(1.0), decider=decider)
         boss = await system.spawn(lambda: HalfStarted(None), "boss")
         await crash(boss)
         return await boss.ask(Children())
@@ -1254,13 +1259,13 @@ def test_failed_restarts_count(world: World) -> None:
     HalfStarted.attempts, HalfStarted.failing = 0, tuple(range(2, 99))
 
     async def body(system: ActorSystem) -> None:
-        system.strategy = OneForOneStrategy(backoff=exponential(0.01), max_restarts=3)
+        system_of(system).strategy = OneForOneStrategy(backoff=exponential(0.01), max_restarts=3)
         boss = await system.spawn(lambda: HalfStarted(None), "boss")
         await crash(boss)
         await boss.join()
         with pytest.raises(ActorStopped, match="more than 3 restarts in 60 s: OSError"):
             await boss.ask(Children())
-        assert not system.cells
+        assert not system_of(system).cells
 
     run(world, body)
     assert HalfStarted.attempts == 4
@@ -1310,7 +1315,7 @@ def test_a_stop_in_the_middle_of_a_restart_runs_each_hook_at_most_once(
         else:
             await ref.stop(mode)
         await ref.join()
-        assert not system.cells
+        assert not system_of(system).cells
 
     run(world, body)
     assert len(log) == len(set(log))
@@ -1509,12 +1514,12 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
             return got
 
         clients = [asyncio.ensure_future(client(number)) for number in range(3)]
-        if system.world.random.random() < 0.5:
+        if system_of(system).world.random.random() < 0.5:
             await children[1].stop(("graceful", "current", "now")[Child.made["a"] % 3])
         assert await asyncio.gather(*clients) == [4, 3, 2]
         await system.shutdown()
         assert not boss.is_alive
-        assert not system.cells
+        assert not system_of(system).cells
         assert not Tracked.wrong
         assert not Tracked.alive, "started and not stopped"
 
@@ -1537,7 +1542,7 @@ def test_messages_do_not_overtake_each_other_in_a_restart() -> None:
     async def scenario(sim: Simulation) -> None:
         Slow.seen.clear()
         system = sim.system
-        system.strategy = AllForOneStrategy()
+        system_of(system).strategy = AllForOneStrategy()
         a, b = [await system.spawn(Slow, name) for name in "ab"]
         slow = b.ask_nowait(Sleep(4))
         for n in range(10):

@@ -53,6 +53,7 @@ from effactor import (
     zip_,
 )
 from effactor.interpreters import ActorSystem, RetryMiddleware
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -374,7 +375,7 @@ def test_no_timer_is_left_when_it_has_ended(world: World, kind: str, end: str) -
         timers = getattr(loop, "_scheduled", None)
         if timers is not None:
             return [timer for timer in timers if not timer.cancelled()]
-        simulated: Any = system.world
+        simulated: Any = system_of(system).world
         return list(simulated.timers.pending())
 
     assert world.run(body) == []

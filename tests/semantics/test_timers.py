@@ -27,6 +27,7 @@ from effactor import (
 )
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 
@@ -83,9 +84,9 @@ def run(world: World, body: Any) -> Any:
     async def started(system: ActorSystem) -> Any:
         START[0] = asyncio.get_running_loop().time()
         answer = await body(system)
-        if not system.closing:
+        if not system_of(system).closing:
             await asyncio.sleep(1000)  # whatever might still fire has fired
-        assert len(system.timers) == 0
+        assert len(system_of(system).timers) == 0
         return answer
 
     return world.run(started)
@@ -103,7 +104,7 @@ def test_a_message_is_told_after_its_delay(world: World) -> None:
             return "at once", len(log)
 
         got = await system.run_free(schedules())
-        assert len(system.timers) == 3
+        assert len(system_of(system).timers) == 3
         return got
 
     assert run(world, body) == ("at once", 0)
@@ -188,7 +189,7 @@ def test_the_timers_of_runs_end_with_the_system(world: World) -> None:
         clock = await system.spawn(Clock, "clock")
         await system.run_free(schedule_once(10, clock, Tick(1)))
         await system.shutdown()
-        return len(system.timers)
+        return len(system_of(system).timers)
 
     assert run(world, body) == 0
     assert log == []
@@ -310,7 +311,7 @@ def test_a_crash_ends_the_timers_of_its_actor() -> None:
 
         sim.run(ask(other, 5, 1))
         sim.crash(clock)
-        assert len(sim.system.timers) == 0
+        assert len(system_of(sim.system).timers) == 0
         sim.settle()
 
     simulated = simulate(scenario)

@@ -42,6 +42,7 @@ from effactor import (
 )
 from effactor.interpreters import ActorSystem, dry_run
 from effactor.programs import operations
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -94,7 +95,7 @@ def timed(world: World, make: Callable[[Callable[[], float]], Any]) -> tuple[Any
         if not world.name.startswith("simulated"):
             # The loop's clock jumps where a test would wait; the time of day goes along.
             day = datetime(2000, 1, 1, tzinfo=UTC)
-            clock: Any = system.world
+            clock: Any = system_of(system).world
             clock.now = lambda: day + timedelta(seconds=loop.time() - began)
         answer = await system.run_free(make(lambda: loop.time() - began))
         return answer, loop.time() - began

@@ -47,6 +47,7 @@ from effactor import (
     spaced,
     stash,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
@@ -178,7 +179,7 @@ def test_a_failing_constructor_is_raised_and_leaves_nothing(world: World) -> Non
             with pytest.raises(LookupError):
                 await registry.ask(Broken, "b", "x")
         assert not registry.active_ids
-        assert not system.cells
+        assert not system_of(system).cells
 
     world.run(body)
 
@@ -475,7 +476,7 @@ def test_an_ask_for_which_an_idle_actor_has_no_time_goes_to_the_next_instance() 
             assert await registry.ask(Numbered, "a", "who") == 1
             ref = (await system.get_actor(VirtualId.of(Numbered, "a").path)).stop
             # The last of its slice of time: the ask finds the actor idle, and still has to wait.
-            system.budget, system.deadline = 1, 0.0
+            system_of(system).budget, system_of(system).deadline = 1, 0.0
             asked = asyncio.create_task(registry.ask(Numbered, "a", "who"))
             stopped = asyncio.create_task(ref("now"))
             assert await asked == 2
@@ -578,7 +579,7 @@ def test_a_bounded_mailbox_loses_nothing_at_the_boundary(world: World) -> None:
         await asyncio.sleep(1.005)  # it has begun
         stopping = asyncio.create_task(registry.deactivate(Session, "s"))
         await asyncio.sleep(0)
-        ref = system.at(VirtualId.of(Session, "s").path)
+        ref = system_of(system).at(VirtualId.of(Session, "s").path)
         await ref.stop("current")
         await asyncio.gather(*sends, stopping)
         await registry.deactivate_all()
@@ -936,7 +937,7 @@ def test_an_actor_that_never_started_does_not_save(world: World) -> None:
         registry = VirtualActorRegistry(system, Slow())
         asked = asyncio.create_task(registry.ask(Session, "s", 1))
         await asyncio.sleep(1)
-        await system.at(VirtualId.of(Session, "s").path).stop("now")
+        await system_of(system).at(VirtualId.of(Session, "s").path).stop("now")
         assert await asked == [1]
         assert log == ["deleted", "s starts"]
 
@@ -949,7 +950,7 @@ def test_an_actor_that_is_stopped_before_it_began_does_not_save(
     async def body(system: ActorSystem) -> None:
         registry = VirtualActorRegistry(system)
         await registry.tell(Session, "s", 1)
-        await system.at(VirtualId.of(Session, "s").path).stop("current")
+        await system_of(system).at(VirtualId.of(Session, "s").path).stop("current")
         await asyncio.sleep(30)
         assert database == {"s": [1]}
         assert log[0] == "s starts"
@@ -982,7 +983,7 @@ def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(world: World) -> None
         registry = VirtualActorRegistry(system)
         before = asyncio.create_task(registry.ask(Parent, "p", "before"))
         await asyncio.sleep(5)
-        await system.at(VirtualId.of(Parent, "p").path).stop("now")
+        await system_of(system).at(VirtualId.of(Parent, "p").path).stop("now")
         await asyncio.sleep(0.5)  # its child is stopping
         assert await registry.ask(Parent, "p", "meanwhile") == "meanwhile"
         assert await before == "before"
@@ -1100,9 +1101,9 @@ def test_a_virtual_actor_resumes_or_escalates_as_the_systems_strategy_says(
     async def body(system: ActorSystem) -> None:
         registry = VirtualActorRegistry(system)
         other = await system.spawn(Fragile, "other")
-        system.strategy = OneForOneStrategy(decider={ValueError: Directive.RESUME})
+        system_of(system).strategy = OneForOneStrategy(decider={ValueError: Directive.RESUME})
         assert await _sent(registry, "a", "fail", "b") == ["made", "starts", "a 1", "b 2"]
-        system.strategy = OneForOneStrategy(decider={ValueError: Directive.ESCALATE})
+        system_of(system).strategy = OneForOneStrategy(decider={ValueError: Directive.ESCALATE})
         assert await _sent(registry, "fail", "b") == ["stopped", "made", "starts", "b 1"]
         assert other.is_alive
 
@@ -1115,7 +1116,7 @@ def test_a_virtual_actor_that_is_stopped_by_its_supervisor_comes_back_for_the_ne
     world: World,
 ) -> None:
     async def body(system: ActorSystem) -> None:
-        system.strategy = OneForOneStrategy(decider={ValueError: Directive.STOP})
+        system_of(system).strategy = OneForOneStrategy(decider={ValueError: Directive.STOP})
         registry = VirtualActorRegistry(system, MemoryRegistryStore())
         happened = await _sent(registry, "a", "fail", "b")
         assert happened == ["made", "starts", "a 1", "stopped", "made", "starts", "b 1"]
@@ -1131,7 +1132,7 @@ def test_a_virtual_actor_that_is_stopped_by_its_supervisor_comes_back_for_the_ne
 
 def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(world: World) -> None:
     async def body(system: ActorSystem) -> None:
-        system.strategy = AllForOneStrategy(max_restarts=2)
+        system_of(system).strategy = AllForOneStrategy(max_restarts=2)
         registry = VirtualActorRegistry(system)
         for id_ in ("g", "h"):  # theirs count for themselves
             with pytest.raises(ValueError, match="broken"):
@@ -1152,7 +1153,7 @@ def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(world: Wor
 
 def test_mail_waits_while_a_virtual_actor_backs_off(world: World) -> None:
     async def body(system: ActorSystem) -> None:
-        system.strategy = OneForOneStrategy(backoff=spaced(5))
+        system_of(system).strategy = OneForOneStrategy(backoff=spaced(5))
         registry = VirtualActorRegistry(system, idle_seconds=1)
         begun = asyncio.get_running_loop().time()
         assert (await _sent(registry, "fail", "a", "b"))[-2:] == ["a 1", "b 2"]
@@ -1200,7 +1201,7 @@ def test_virtual_actors_share_no_fate_with_others(
             log.append(f"{self.context.self_ref.path} restarts")
 
     async def body(system: ActorSystem) -> None:
-        system.strategy = strategy
+        system_of(system).strategy = strategy
         registry = VirtualActorRegistry(system)
         first = await system.spawn(Named, "first")
         # One has the name of an actor of the system.
@@ -1239,7 +1240,7 @@ def test_a_strategy_of_the_users_own_hears_of_no_virtual_actors(world: World) ->
             return (failed,)
 
     async def body(system: ActorSystem) -> None:
-        system.strategy = Mine()
+        system_of(system).strategy = Mine()
         registry = VirtualActorRegistry(system)
         plain = await system.spawn(Fragile, "plain")
         for fails in (registry.ask(Fragile, "f", "fail"), plain.ask("fail")):

@@ -45,6 +45,7 @@ from effactor.interpreters import (
 )
 from effactor.traces.quoting import quoted
 from effactor_interpreters.live.world import LiveWorld
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -564,11 +565,11 @@ def test_a_later_format_is_refused() -> None:
 
 def test_a_system_that_nobody_records_pays_nothing() -> None:
     async def body(system: ActorSystem) -> list[bool]:
-        found = [system.observed]
+        found = [system_of(system).observed]
         with record(system) as recording:
-            found.append(system.observed)
+            found.append(system_of(system).observed)
             await system.spawn(Counter, "counter")
-        found.append(system.observed)
+        found.append(system_of(system).observed)
         recording.end()
         await system.spawn(Counter, "other")
         assert [o.target for o in recording.occurrences] == ["/counter"]

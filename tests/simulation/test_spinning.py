@@ -25,6 +25,7 @@ from effactor import (
     race,
 )
 from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -124,7 +125,7 @@ def test_an_actor_that_pauses_does_not_spin() -> None:
     def scenario(sim: Simulation) -> bool:
         source = sim.spawn(Cell, "source")
         waiting = sim.spawn(lambda: Cell(sim.actor(source)), "waiting")
-        task = sim.system.loop.create_task(waiting.ask(Get()))
+        task = system_of(sim.system).loop.create_task(waiting.ask(Get()))
         sim.advance(1)
         sim.pause(waiting)
         sim.run(free_ask(source, Set(7)))
@@ -158,8 +159,8 @@ def test_a_long_program_does_not_wait_for_an_actor_that_pauses() -> None:
     def scenario(sim: Simulation) -> list[int | None]:
         began.clear()
         ref = sim.spawn(Pausing)
-        sim.system.loop.create_task(ref.ask(Get()))
-        task = sim.system.loop.create_task(run(sim))
+        system_of(sim.system).loop.create_task(ref.ask(Get()))
+        task = system_of(sim.system).loop.create_task(run(sim))
         sim.run(pure(0))
         sim.run(pure(0))  # now the handler is ready, and *long* is to go on after it
         sim.pause(ref)

@@ -25,6 +25,7 @@ from effactor import (
     VirtualId,
 )
 from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -236,7 +237,7 @@ async def workload(
         assert len(deactivated) == journal.starts
     assert journal.most == 1
     assert not journal.alive.total()
-    assert [path for path in system.cells if path.startswith("/virtual")] == []
+    assert [path for path in system_of(system).cells if path.startswith("/virtual")] == []
     if isinstance(store, SlowStore) and not crashes:  # a crashed actor's calls never end
         assert not store.overlapped, "two calls for one key at the same time"
         assert store.fails or not store.keys

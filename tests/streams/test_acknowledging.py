@@ -11,6 +11,7 @@ from effactor import free_call, free_sleep, pure
 from effactor.interpreters import ActorSystem
 from effactor.streams import Stream, received, stream_of
 from effactor.topics import MemoryBroker, Subscription, topic
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -130,7 +131,7 @@ def test_the_streams_of_flat_map_leave_their_groups(world: World) -> None:
         members: list[int] = []
         for number in range(5):
             await asyncio.sleep(1)
-            members.append(len(system.topics.loops))
+            members.append(len(system_of(system).topics.loops))
             await system.publish(numbers, number)
         return members, await working
 

@@ -19,6 +19,8 @@ from effactor.topics import MemoryBroker, topic
 from effactor_interpreters.apps.app import App
 from effactor_interpreters.apps.changes import Changes
 from effactor_interpreters.apps.tables import Tables
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.system import System
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -39,7 +41,7 @@ class Event(NamedTuple):
 def save(changes: Changes) -> None:
     """Acknowledge an event with what it changes."""
     changes.count()
-    broker: Any = ActorSystem.here("save").topics.broker
+    broker: Any = System.here("save").topics.broker
     for publication, done in changes.outputs:
         broker.accept(*publication)
         done()
@@ -207,7 +209,7 @@ def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
 
 def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        process, broker = Process(), system.topics.broker
+        process, broker = Process(), system_of(system).topics.broker
         await process.tables.restore(system)
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
@@ -347,7 +349,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
                 values.append(time)
             save(changes)
         changelog = topic("bank-x-windows-changelog", object)
-        (entry,) = (await system.topics.broker.latest(changelog)).values()
+        (entry,) = (await system_of(system).topics.broker.latest(changelog)).values()
         return list(entry.value.values()), [letter.message.time for letter in system.dead_letters]
 
     assert run_with(world, body) == ([[20]], [5])
@@ -372,7 +374,7 @@ def test_windows_of_the_time_of_day_expire_without_events() -> None:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60))
         await tables.restore(system)
-        changes = Changes(Event("a", 0), system.world.now())
+        changes = Changes(Event("a", 0), system_of(system).world.now())
         table["a"] += 1
         save(changes)
         before = list(table)
@@ -395,7 +397,9 @@ def test_windows_expire_after_a_recovery(world: World) -> None:
         assert len(restored.windowed) == 100
         await restored.handle(Event("new", 100))
         return list(
-            await system.topics.broker.latest(topic("bank-windowed-windows-changelog", object))
+            await system_of(system).topics.broker.latest(
+                topic("bank-windowed-windows-changelog", object)
+            )
         )
 
     assert run_with(world, body) == ["new"]
@@ -420,7 +424,7 @@ def test_an_event_that_was_refused_closes_no_windows(world: World) -> None:
 
     async def body(_: ActorSystem) -> Any:
         process = Process()
-        await process.tables.restore(ActorSystem.here("test"))
+        await process.tables.restore(System.here("test"))
         for time in (100, 0):
             changes = Changes(Event("a", time), EPOCH, f"events/0/{time}", "sums")
             process.windowed["a"] += 1

@@ -39,6 +39,7 @@ from effactor.topics import (
     topic,
 )
 from effactor_interpreters.brokers.memory import GroupMember
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -474,7 +475,7 @@ def test_a_compact_topic_keeps_the_last_message_of_each_key(run: Any) -> None:
         for key, order in (("a", 1), ("b", 2), ("a", 3), ("b", None), ("c", 4), (7, 5)):
             message = None if order is None else Order(str(key), order)
             await system.publish(stock, message, key=key)
-        broker: Any = system.topics.broker
+        broker: Any = system_of(system).topics.broker
         kept = await broker.latest(stock)
         with pytest.raises(ValueError, match="compact, so each message needs a key: publish with"):
             await system.publish(stock, Order("d", 6))

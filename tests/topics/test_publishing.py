@@ -35,6 +35,7 @@ from effactor.topics import (
     free_unsubscribe,
     topic,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics import subscriptions
 
 if TYPE_CHECKING:
@@ -243,7 +244,7 @@ def test_to_leave_a_loop_ends_its_subscription(world: World, left: str) -> None:
                 pass
         del received
         await publish(system, 2, 3)
-        return list(system.dead_letters), system.topics.route(prices.name)
+        return list(system.dead_letters), system_of(system).topics.route(prices.name)
 
     assert world.run(body) == ([], ())
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor.actors.actor import Actor
     from effactor.actors.ref import StopManner
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 
@@ -48,7 +48,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
 
     def __init__(
         self,
-        system: ActorSystem,
+        system: System,
         agent: Callable[[], Actor[Any]],
         task: Task[Any],
         timeout: float | None,

@@ -17,7 +17,7 @@ from effactor.flow.arguments import a_flow, a_function
 from effactor.programs.operations.arguments import check_spawn
 from effactor.traces.quoting import quoted
 from effactor_interpreters.agents.run import AgentRun
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -142,12 +142,14 @@ class AgentSystem:
             name = run_id
         task = Task(input, name)
         ahead = a_count("run", "credits", credits)
-        run: AgentRun[Out] = AgentRun(self.actor_system, agent, task, timeout, ahead, self._forget)
+        run: AgentRun[Out] = AgentRun(
+            system_of(self.actor_system), agent, task, timeout, ahead, self._forget
+        )
         self._runs[name] = run
         return run
 
     def _free_name(self) -> str:
-        runs, cells = self._runs, self.actor_system.cells
+        runs, cells = self._runs, system_of(self.actor_system).cells
         while True:
             name = f"run-{next(self._numbers)}"
             if name not in runs and f"/{name}" not in cells:
@@ -245,7 +247,7 @@ class AgentSystem:
             Their refs, each with its card.
         """
         found: Catalogue = []
-        for cell in list(self.actor_system.cells.values()):
+        for cell in list(system_of(self.actor_system).cells.values()):
             kind = type(cell.actor)
             if issubclass(kind, AgentActor) and kind.card is not AgentActor.card:
                 found.append((cell.ref, kind.describe()))

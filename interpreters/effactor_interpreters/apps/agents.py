@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from effactor.topics.topic import Key
     from effactor_interpreters.apps.intake import Intake
     from effactor_interpreters.apps.streams import StreamT
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 V = TypeVar("V")
 R = TypeVar("R")
@@ -201,7 +201,7 @@ class StreamAgent(Generic[V, R]):
             await system.let_others_run()
 
     def _publish(
-        self, system: ActorSystem, message: Any, key: Key | None, partition: int | None
+        self, system: System, message: Any, key: Key | None, partition: int | None
     ) -> Awaitable[None] | None:
         """Send an event, or one in an envelope; return what `Broker.publish` does."""
         value = message.value if type(message) is Envelope else message
@@ -285,23 +285,23 @@ class StreamAgent(Generic[V, R]):
         Write `async for reply in agent.map(values)`. The number of values is unlimited; at most 100
         asks wait at the same time.
         """
-        return aiter(self.topic.app.connected().system.items(self.free_map(values)))
+        return aiter(self.topic.app.connected().system.public.items(self.free_map(values)))
 
     def kvmap(
         self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
     ) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
-        return aiter(self.topic.app.connected().system.items(self.free_kvmap(items)))
+        return aiter(self.topic.app.connected().system.public.items(self.free_kvmap(items)))
 
     async def join(self, values: Iterable[V] | AsyncIterable[V]) -> list[R]:
         """Ask for each value, and return all replies in the order of the values."""
-        return await self.topic.app.connected().system.run_free(self.free_join(values))
+        return await self.topic.app.connected().system.public.run_free(self.free_join(values))
 
     async def kvjoin(
         self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
     ) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
-        return await self.topic.app.connected().system.run_free(self.free_kvjoin(items))
+        return await self.topic.app.connected().system.public.run_free(self.free_kvjoin(items))
 
     # ------------------------------------------------------------ as programs
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from effactor.streams.tables import Entry, Origin
     from effactor.streams.windows import Windows
     from effactor.topics.topic import Key, Topic
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 NONE: Final[Any] = object()
 """Stands for the value of a key that has none."""
@@ -158,11 +158,11 @@ class Store:
         self.default: Final = default
         self.windows: Final = windows
         self.contents: Contents[Any] = Contents(name)
-        self.system: ActorSystem | None = None  # once the table has been restored
+        self.system: System | None = None  # once the table has been restored
         self._early: list[tuple[Key, Any]] | None = None  # what comes while it is restored
         self._expiries: dict[int | None, datetime] = {}  # when to look for closed windows
 
-    async def restore(self, system: ActorSystem) -> None:
+    async def restore(self, system: System) -> None:
         """Read the changelog, as far as it has come; `receive` gets the rest."""
         self.contents, self._early, self._expiries = Contents(self.name), [], {}
         for key, entry in (await system.topics.broker.latest(self.changelog)).items():

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from effactor.topics.topic import Key
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 _CODEC: Final = enveloping(Codec())
 
@@ -28,7 +28,7 @@ _CODEC: Final = enveloping(Codec())
 class Replies:
     """Sends replies, and listens to the topics on which those to this process come."""
 
-    def __init__(self, system: ActorSystem, app: str, partitions: Mapping[str, int]) -> None:
+    def __init__(self, system: System, app: str, partitions: Mapping[str, int]) -> None:
         """Begin to listen; *partitions* says how many the topics of the app have, by name."""
         self._system = system
         self._partitions = partitions

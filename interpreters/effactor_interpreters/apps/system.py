@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor_interpreters.apps.attempts import own_cancellation
 from effactor_interpreters.apps.instances import Instance
 from effactor_interpreters.apps.replies import Replies
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -24,7 +24,7 @@ class AppSystem:
 
     def __init__(self, app: App, broker: Broker | None) -> None:
         """Begin a system on the running event loop."""
-        self.system: Final = ActorSystem(app.id, broker=broker)
+        self.system: Final = system_of(ActorSystem(app.id, broker=broker))
         self.system.bind()
         self.has_begun: bool = False  # if not, it only asks others
         self.instances: list[Instance] = []  # of the agents
@@ -85,7 +85,7 @@ class AppSystem:
         finally:
             self.replies.close()
             self._app.tables.close()
-            await self.system.shutdown(timeout=timeout)
+            await self.system.public.shutdown(timeout=timeout)
 
 
 async def _end(tasks: set[asyncio.Task[None]], timeout: float | None) -> None:

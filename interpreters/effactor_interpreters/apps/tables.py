@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.topics.topic import Key
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 V = TypeVar("V")
 W = TypeVar("W")
@@ -275,7 +275,7 @@ class Tables:
     def __len__(self) -> int:
         return len(self._stores)
 
-    async def restore(self, system: ActorSystem) -> None:
+    async def restore(self, system: System) -> None:
         """Read all tables from their changelogs, before the first event is handled."""
         broker = system.topics.broker
         self._detach = [broker.attach(self), *map(broker.listen, self._stores)]

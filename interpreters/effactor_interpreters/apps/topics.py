@@ -164,7 +164,7 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition, or the key belongs to another one.
         """
         key = self.key_of(value, key, partition)
-        await self.app.connected().system.publish(self.parts[0], value, key=key)
+        await self.app.connected().system.public.publish(self.parts[0], value, key=key)
 
     def give(self, intake: Intake, event: int, value: V) -> Awaitable[None] | None:
         """Publish what an agent has yielded for an event, as `Intake.publish` does."""

@@ -14,7 +14,7 @@ from effactor.errors import ActorStopped
 from effactor_interpreters.engine.hosts import AgentHost, OverlappingHost, Wake
 from effactor_interpreters.engine.turns import Turns
 from effactor_interpreters.runtime.kernel.thread_check import check_here
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.virtual.activation import Activation
 from effactor_interpreters.runtime.virtual.active_actors import Activations
 
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.engine.agents import Agents
     from effactor_interpreters.engine.observer import Observer
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.system.system import System
 
 _RESUMES: Final = OneForOneStrategy(decider=lambda _: Directive.RESUME)
 """An agent keeps its state, whatever its handlers raise."""
@@ -58,12 +59,12 @@ class Actors:
         self._active: Mapping[Any, Activation] = {}  # of `_virtual`, by type and key
 
     @property
-    def system(self) -> ActorSystem:
+    def system(self) -> System:
         """The current system."""
         return (self._virtual or self._begin_system()).system
 
     def _begin_system(self) -> Activations:
-        system = ActorSystem(strategy=_RESUMES)
+        system = system_of(ActorSystem(strategy=_RESUMES))
         system.bind()
         system.is_private = True  # nothing is lost if it is idle when its event loop ends
         self._virtual = Activations(system, None, self._idle)
@@ -113,7 +114,7 @@ class Actors:
     async def end(self, mode: ShutdownMode) -> bool:
         """Shut the system down; the agents stay. Return whether no other call was quicker."""
         ending = self._virtual or self._begin_system()
-        await ending.system.shutdown(mode, timeout=None)
+        await ending.system.public.shutdown(mode, timeout=None)
         if self._virtual is not ending:
             return False
         self._virtual, self._active = None, {}

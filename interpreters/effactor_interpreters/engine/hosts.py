@@ -10,6 +10,7 @@ from effactor.actors.actor import Actor
 from effactor.actors.handlers.handler import handler
 from effactor.engine.contexts import MessageHandlerContext
 from effactor.engine.delivery import Delivery
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from effactor.engine.agents import Agent
@@ -68,5 +69,5 @@ class OverlappingHost(AgentHost, reentrant=True):
     @override
     async def on_stopped(self) -> None:
         """Close the agent if only this actor ends. If the engine stops, the agent stays."""
-        if not self.context.system.closing:
+        if not system_of(self.context.system).closing:
             await self._agents.forget(self._id)

@@ -13,7 +13,7 @@ from effactor_interpreters.runtime.shutdown.abandon import abandon
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 class LoopEnd:
@@ -25,7 +25,7 @@ class LoopEnd:
     garbage collection to notice; then what waits is closed without a chance to await.
     """
 
-    def __init__(self, system: ActorSystem) -> None:
+    def __init__(self, system: System) -> None:
         """Begin to watch; the loop of the system must be running."""
         self._system = system
         self._over = False
@@ -52,7 +52,7 @@ class LoopEnd:
         self._over = True
         system = self._system
         warning = _warning(system)
-        await system.shutdown(timeout=0.0)
+        await system.public.shutdown(timeout=0.0)
         if warning:
             warnings.warn(warning, RuntimeWarning, stacklevel=2)
 
@@ -74,7 +74,7 @@ class LoopEnd:
             self.loop_is_closed()
 
 
-def _warning(system: ActorSystem) -> str:
+def _warning(system: System) -> str:
     """Say what is wrong; nothing, if it is a private system that is idle: it loses nothing."""
     if not system.is_private:
         return (

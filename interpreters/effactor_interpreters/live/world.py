@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -90,7 +90,7 @@ class LiveWorld:
         """
         return asyncio.get_running_loop()
 
-    def bound(self, system: ActorSystem) -> LoopEnd:
+    def bound(self, system: System) -> LoopEnd:
         """Use the loop from now on, and watch for its end."""
         self._loop = system.loop
         self._thread = system.thread
@@ -186,7 +186,7 @@ class LiveWorld:
         del source, what, envelope
         return reply
 
-    def when_quiet(self, system: ActorSystem, callback: Callable[[], None]) -> None:
+    def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Probe the actors that are busy until none is."""
         Rest(system, callback)
 

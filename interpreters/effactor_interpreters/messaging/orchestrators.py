@@ -14,7 +14,7 @@ from effactor.messaging.responses import AgentResponse
 from effactor.traces.quoting import quoted
 from effactor_interpreters.messaging.handling import handle_with_timeout, respond
 from effactor_interpreters.messaging.messages import AgentMessage, check
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
     from effactor import ActorRef
@@ -122,7 +122,7 @@ class AsyncOrchestrator:
         try:
             return await self._router.ask(message, options=options)
         except ActorStopped:
-            if not self._system.closing:
+            if not system_of(self._system).closing:
                 raise
             return AgentResponse.error("SHUTTING_DOWN", "no more messages", message.correlation_id)
         finally:

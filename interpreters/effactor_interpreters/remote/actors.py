@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor.topics.codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 MOST_UNSENT: Final = 10_000
 """How many messages may wait here while the connection to the server is lost."""
@@ -81,7 +81,7 @@ class RemoteActors:
         self.pending: Final = PendingRequests(session, codec)
         self._session = session
         self._codec = codec
-        self._cells: dict[tuple[ActorSystem, str], RemoteCell] = {}
+        self._cells: dict[tuple[System, str], RemoteCell] = {}
         self._ways: dict[str, _Way] = {}  # by the names of systems
         self._reconnected = -inf
         session.reconnections.append(self._note_reconnection)
@@ -98,7 +98,7 @@ class RemoteActors:
         here = self._session.address
         return here == MODEL or here.startswith("/") or _full(here) == _full(server)
 
-    def cell(self, system: ActorSystem, path: str) -> RemoteCell:
+    def cell(self, system: System, path: str) -> RemoteCell:
         """Return what stands for the actor of an address.
 
         Raises:
@@ -118,7 +118,7 @@ class RemoteActors:
             cell = self._cells[system, path] = RemoteCell(self, system, path)
         return cell
 
-    async def lookup(self, system: ActorSystem, path: str) -> ActorRef[Any]:
+    async def lookup(self, system: System, path: str) -> ActorRef[Any]:
         """Return the ref of an actor in another process.
 
         Raises:

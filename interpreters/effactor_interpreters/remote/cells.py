@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from effactor.actors.messages.envelope import SendOptions
     from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 class _Elsewhere(Actor[Any]):
@@ -42,7 +42,7 @@ class RemoteCell(Cell):
 
     is_elsewhere = True
 
-    def __init__(self, actors: RemoteActors, system: ActorSystem, path: str) -> None:
+    def __init__(self, actors: RemoteActors, system: System, path: str) -> None:
         super().__init__(system, _Elsewhere(), None, path)
         self.state = SUSPENDED  # for ever: nothing is handled here
         binding: Any = _RemoteBinding(self)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from effactor.topics.codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -33,7 +33,7 @@ class HostedActors:
         """Begin without systems; *codec* knows types that no handler names."""
         self._session = session
         self._codec = codec
-        self._systems: dict[str, ActorSystem] = {}
+        self._systems: dict[str, System] = {}
         self.open: Final[dict[str, RemoteReply]] = {}  # requests without a reply yet, by number
         session.inbox.receivers["message"] = self._received
         session.inbox.receivers["leave"] = self._left
@@ -43,7 +43,7 @@ class HostedActors:
         session.beats.append(self._miss_reminders)
         session.presence.expirations.append(self._miss_reminders)
 
-    def add(self, system: ActorSystem) -> Callable[[], None]:
+    def add(self, system: System) -> Callable[[], None]:
         """Let others reach the actors of a system, until the result is called."""
         self._systems[system.name] = system
         self._name("SADD", system.name)

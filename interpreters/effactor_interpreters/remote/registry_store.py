@@ -14,9 +14,10 @@ from effactor.errors import ActiveElsewhere
 from effactor.traces.quoting import quoted
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.packing import pairs
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -33,7 +34,7 @@ class RedisRegistryStore(RegistryStore):
 
     is_exclusive = True
 
-    _system: ActorSystem
+    _system: System
     _broker: RedisBroker
 
     def __init__(self) -> None:
@@ -42,14 +43,14 @@ class RedisRegistryStore(RegistryStore):
 
     @override
     def serve(self, system: ActorSystem) -> None:
-        broker = system.topics.broker
+        broker = system_of(system).topics.broker
         if not isinstance(broker, RedisBroker):
             msg = (
                 f"RedisRegistryStore: the broker of {quoted(system)} does not connect other "
                 "processes; write ActorSystem(..., broker=RedisBroker(...))"
             )
             raise TypeError(msg)
-        self._system, self._broker = system, broker
+        self._system, self._broker = system_of(system), broker
         broker.session.presence.expirations.append(self._stop_all)
         broker.session.renewals.append(self._stop_all)
 

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.names import Names
+    from effactor_interpreters.runtime.system.system import System
 
 
 class Timer(Protocol):
@@ -72,7 +72,7 @@ class World(Protocol):
         """Return the event loop on which handlers' coroutines run."""
         ...
 
-    def bound(self, system: ActorSystem) -> LoopEnd | None:
+    def bound(self, system: System) -> LoopEnd | None:
         """Learn that a system uses the loop from now on; watch for its end if it may close."""
         ...
 
@@ -143,7 +143,7 @@ class World(Protocol):
         """
         ...
 
-    def when_quiet(self, system: ActorSystem, callback: Callable[[], None]) -> None:
+    def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call *callback*, once, when no message is under way in *system* and no handler runs."""
         ...
 

@@ -18,6 +18,7 @@ from effactor import (
 )
 from effactor_interpreters.runtime.kernel.closed_mailbox import Closed
 from effactor_interpreters.runtime.kernel.states import STOPPED
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry, Ledger
@@ -133,7 +134,7 @@ def no_timer_is_left(play: Play) -> None:
     gone = {"/faults"} | {cell.ref.path for cell in play.crashed}
     left = [t for t in play.world.timers.heap if not t.cancelled and t.source not in gone]
     play.ledger.demand(not left, "no timers left", [(t.what, t.source) for t in left])
-    play.ledger.demand(not play.system.timers._handles, "no timers of actors left")
+    play.ledger.demand(not system_of(play.system).timers._handles, "no timers of actors left")
     play.ledger.check()
 
 
@@ -144,17 +145,19 @@ def nothing_is_left(play: Play) -> None:
     def empty(what: Any, name: str) -> None:
         play.ledger.demand(not what, f"no {name} left", what)
 
-    empty(system.cells, "cells")
-    empty(system.runs, "runs")
-    empty(system.timers._handles, "timers of actors")
-    empty(system.timers.owned, "owners of timers")
-    empty(system.ready, "turns")
-    empty([box for box in system.mailboxes if box], "mail in mailboxes to use again")
+    empty(system_of(system).cells, "cells")
+    empty(system_of(system).runs, "runs")
+    empty(system_of(system).timers._handles, "timers of actors")
+    empty(system_of(system).timers.owned, "owners of timers")
+    empty(system_of(system).ready, "turns")
+    empty([box for box in system_of(system).mailboxes if box], "mail in mailboxes to use again")
     empty([t for t in world.timers.heap if not t.cancelled], "timers of the world")
     empty([e for line in world.under_way._lines.values() for e in line], "mail under way")
     empty(world.under_way._unstashed, "mail put back")
     empty(list(play.left_in_coordination()), "waiters in queues")
-    play.ledger.demand(len(system.pool) == play.depth, "every driver comes back", system.pool)
+    play.ledger.demand(
+        len(system_of(system).pool) == play.depth, "every driver comes back", system_of(system).pool
+    )
     for cell in play.cells:
         cell_is_empty(play, cell)
     for queue in play.queues:

@@ -20,6 +20,7 @@ from effactor import (
     ThreadedMailbox,
 )
 from effactor.events import Delivered, Sent
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life
@@ -38,7 +39,7 @@ class Counting(Worker):
         if more and front.configuration_made.props.mailbox.overflow == "block":
             more = []  # those that waited for room have just come in
         demand(not more, "the most urgent message comes first", entry, more)
-        waited = self.play.system.loop.time() - entry.sent
+        waited = system_of(self.play.system).loop.time() - entry.sent
         limit = entry.time_to_live
         demand(limit is None or waited <= limit, "nothing outlives its time to live", entry, waited)
 

@@ -26,6 +26,7 @@ from effactor import (
     gather,
     program,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterator
@@ -71,10 +72,10 @@ class Play:
         self.notes: dict[Any, Any] = {}
         self.seen: Counter[str] = Counter()
         self.expected: tuple[type[Exception], ...] = (EffactorError,)
-        self.depth: int = len(self.system.pool)
+        self.depth: int = len(system_of(self.system).pool)
         self._number = 0
         self._tasks: list[asyncio.Task[Any]] = []
-        create: Callable[..., Any] = self.system.create
+        create: Callable[..., Any] = system_of(self.system).create
 
         def recorded(*args: Any, **kwargs: Any) -> Any:
             cell = create(*args, **kwargs)
@@ -83,7 +84,7 @@ class Play:
                 self.queues.append(cell.queue)
             return cell
 
-        self.system.create = recorded
+        system_of(self.system).create = recorded
         sim.always(self.ledger.check, name="the ledger")
         if seed % 5 == 4:
             # Then all messages travel in letters, of all actors.
@@ -95,7 +96,7 @@ class Play:
 
     def left_in_coordination(self) -> Iterator[Any]:
         """List the fibers that still wait at queues and the like."""
-        for rules in self.system.coordination._rules.values():
+        for rules in system_of(self.system).coordination._rules.values():
             for line in rules.lines():
                 yield from line
 
@@ -115,7 +116,7 @@ class Play:
 
     def crash(self, ref: ActorRef[Any]) -> None:
         """Crash an actor, if it lives."""
-        cell = self.system.find(ref)
+        cell = system_of(self.system).find(ref)
         if cell is None:
             return
         gone = [cell]

@@ -34,6 +34,7 @@ from effactor.topics import (
     free_unsubscribe,
     topic,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
@@ -230,8 +231,8 @@ class Office:
         self.play = play
         self.stays = stays
         self.record = Record(play)
-        self.broker = play.system.topics.broker = Watched(self.record, loses=loses)
-        self.broker.attach(play.system.topics)
+        self.broker = system_of(play.system).topics.broker = Watched(self.record, loses=loses)
+        self.broker.attach(system_of(play.system).topics)
         self.notes = topic(
             "notes", Note, key=lambda note: note.key, partitions=play.random.randint(1, 3)
         )
@@ -272,7 +273,7 @@ class Office:
         self, group: str, subscription: Subscription[Note], system: ActorSystem
     ) -> None:
         """Handle messages outside of actors; what fails ends a loop, and another one begins."""
-        while not self.is_over and not system.closing:
+        while not self.is_over and not system_of(system).closing:
             stays = self.play.random.choice(self.stays)
             try:
                 async for note in system.messages(subscription):
@@ -379,7 +380,7 @@ async def topics_in_calm(play: Play) -> None:
 
 async def topics_in_trouble(play: Play) -> None:
     """Handlers fail or take too long, members stop, crash, unsubscribe and come again."""
-    play.system.strategy = OneForOneStrategy(decider=DECIDER)
+    system_of(play.system).strategy = OneForOneStrategy(decider=DECIDER)
     office = Office(play, loses=play.random.choice([0.0, 0.2]))
     for group in office.groups:
         for _ in range(play.random.randint(1, 3)):
@@ -424,8 +425,8 @@ async def _strikes(
     elif what == "stop":
         await ref.stop(play.random.choice(modes))
     else:
-        cell = play.system.find(ref)
-        for subscription, member in list(play.system.topics._consumers):
+        cell = system_of(play.system).find(ref)
+        for subscription, member in list(system_of(play.system).topics._consumers):
             if member is cell:
                 await play.system.run_free(free_unsubscribe(subscription, ref))
                 if play.chance(0.5):

@@ -27,6 +27,7 @@ from effactor import (
     program,
     spaced,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry
@@ -115,7 +116,7 @@ async def virtual_failures(play: Play) -> None:
     limit = play.random.choice([1, 3, None])
     kind = play.random.choice([OneForOneStrategy, AllForOneStrategy, RestForOneStrategy])
     backoff = play.random.choice([None, spaced(1.0)])
-    play.system.strategy = kind(max_restarts=limit, decider=DECIDER, backoff=backoff)
+    system_of(play.system).strategy = kind(max_restarts=limit, decider=DECIDER, backoff=backoff)
     store = play.random.choice([None, MemoryRegistryStore()])
     registry = VirtualActorRegistry(play.system, store)
     entity = _entity(play, play.random.choice([0.0, 0.5]))

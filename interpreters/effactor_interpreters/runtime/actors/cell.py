@@ -96,7 +96,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.context.context import CellContext
     from effactor_interpreters.runtime.messages.replies import Link
     from effactor_interpreters.runtime.streams.consumer import ReplyStream
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 
 
@@ -120,10 +120,8 @@ class Cell(TaskProtocol, FiberOwner):
         "variables",
     )
 
-    def __init__(
-        self, system: ActorSystem, actor: Actor[Any], parent: Cell | None, path: str
-    ) -> None:
-        self.system: ActorSystem = system
+    def __init__(self, system: System, actor: Actor[Any], parent: Cell | None, path: str) -> None:
+        self.system: System = system
         self.parent: Cell | None = parent
         self.variables: Context = copy_context()  # of its handlers
         self.state: int = IDLE

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.lifecycle.stop_policies import Policy
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 class Host(Protocol):
@@ -421,7 +421,7 @@ def _begins_with_message(inbox: Any) -> bool:
 
 
 def configured(
-    system: ActorSystem,
+    system: System,
     actor: Actor[Any],
     parent: Cell | None,
     path: str,

@@ -17,7 +17,7 @@ from effactor_interpreters.runtime.streams.consumer import ReplyStream
 if TYPE_CHECKING:
     from effactor.actors.messages.envelope import SendOptions
     from effactor.actors.ref import ActorRef, StopManner
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @known_as("ActorRef")
@@ -26,7 +26,7 @@ class MissingActor:
 
     __slots__ = ("_ref", "_system")
 
-    def __init__(self, system: ActorSystem, ref: ActorRef[Any]) -> None:
+    def __init__(self, system: System, ref: ActorRef[Any]) -> None:
         """Keep what the errors say."""
         self._system = system
         self._ref = ref

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.actors.settings.pool import Pool
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -35,7 +35,7 @@ class Worker(Routee):
     __slots__ = ()
 
     def __init__(
-        self, system: ActorSystem, actor: Actor[Any], parent: Cell | None, path: str, router: Router
+        self, system: System, actor: Actor[Any], parent: Cell | None, path: str, router: Router
     ) -> None:
         super().__init__(system, actor, parent, path)
         self.router = router

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
     from effactor_interpreters.runtime.kernel.cold_state import ColdState
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 
 _SPARE: Final = 16
@@ -135,7 +135,7 @@ class HandlerSlot(Routee):
     def __init__(self, router: Router) -> None:
         front = router.front
         self.router: Router = router
-        self.system: ActorSystem = front.system
+        self.system: System = front.system
         self.parent: Cell | None = front.parent
         self.own_variables: Context = front.variables
         self.variables: Context = front.variables

@@ -97,7 +97,7 @@ class CellContext(Orchestrating, ContextTimers):
     @property
     def system(self) -> ActorSystem:
         """The actor system of the actor."""
-        return self._cell.system
+        return self._cell.system.public
 
     async def spawn(
         self,
@@ -120,7 +120,7 @@ class CellContext(Orchestrating, ContextTimers):
         system = self._cell.system
         given: Any = target
         if lives("tell", given):
-            await system.tell(given, message, options=options)
+            await system.public.tell(given, message, options=options)
             return
         check_spawn("tell", given, None, "target")
         if options is not None:
@@ -148,7 +148,7 @@ class CellContext(Orchestrating, ContextTimers):
 
     async def run_free(self, program: Program[A, Any]) -> A:
         """Run a program as this actor."""
-        return await self._cell.system.run_free(program)
+        return await self._cell.system.public.run_free(program)
 
     def become(self, *handlers: Callable[[Any], Any]) -> None:
         """Change the handlers of the actor, from the next message on."""

@@ -34,7 +34,7 @@ from effactor_interpreters.runtime.messages.outcomes import WORK, as_failure
 if TYPE_CHECKING:
     from effactor.programs.operations.sending import AskEphemeral
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 def ask(node: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
@@ -72,7 +72,7 @@ def ask_at_once(
     Raises:
         OperationFailed: If there is no such actor.
     """
-    system: ActorSystem = owner.system
+    system: System = owner.system
     kind: Any = node.actor
     behavior = getattr(kind, "__effactor_behavior__", None)
     if (

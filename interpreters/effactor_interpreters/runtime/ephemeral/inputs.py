@@ -12,7 +12,7 @@ from effactor.traces.quoting import quoted
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 class Input:
@@ -34,7 +34,7 @@ class Input:
         return quoted(self.given)
 
 
-def messages_for(system: ActorSystem, target: Any, inputs: Iterable[Any]) -> Iterable[Any]:
+def messages_for(system: System, target: Any, inputs: Iterable[Any]) -> Iterable[Any]:
     """Make messages of plain inputs, for a target whose class of actors says how.
 
     For a function that makes an actor they are `Input`s.

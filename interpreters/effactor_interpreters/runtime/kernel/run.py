@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from effactor.programs.program import Program
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.engine.concurrency.wait_queues import Contents
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 
 
@@ -31,7 +31,7 @@ class FiberOwner:
     __slots__ = ()
 
     if TYPE_CHECKING:
-        system: ActorSystem
+        system: System
 
         @property
         def full_path(self) -> str:
@@ -73,8 +73,8 @@ class Run(FiberOwner):
 
     __slots__ = ("__weakref__", "_path", "_variables", "fiber", "program", "system")
 
-    def __init__(self, system: ActorSystem, program: Program[Any, Any, Any]) -> None:
-        self.system: ActorSystem = system
+    def __init__(self, system: System, program: Program[Any, Any, Any]) -> None:
+        self.system: System = system
         self.program: Program[Any, Any, Any] = program
         self.fiber: Fiber = Fiber(system.table, self)
         self._path: str | None = None

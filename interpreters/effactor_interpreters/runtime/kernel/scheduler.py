@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.asking.deadlocks import Outsider
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.kernel.run import Run
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.event_stream import Events
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import LoopEnd, World
 
 SLICE: Final = 0.002
@@ -111,7 +111,7 @@ class Scheduler:
         depth = MAX_DEPTH if self.world.inline else 1
         self.pool = [self.make_driver() for _ in range(depth)]
         # Every scheduler is a system's.
-        system = cast("ActorSystem", self)
+        system = cast("System", self)
         if self.is_nameless:
             self.name = self.world.names.nameless(system)
         self.loop_end = self.world.bound(system)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
     from effactor_interpreters.runtime.kernel.cold_state import ColdState
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 class _BegunCoroutine:
@@ -49,7 +49,7 @@ class TaskProtocol:
             ...
 
         ref: ActorRef[Any]
-        system: ActorSystem
+        system: System
         variables: Context
 
     def cancel(self, msg: Any = None) -> bool:

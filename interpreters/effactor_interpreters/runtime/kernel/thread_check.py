@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 def elsewhere(who: str, what: str = "") -> RuntimeError:
@@ -26,7 +26,7 @@ def elsewhere(who: str, what: str = "") -> RuntimeError:
     )
 
 
-def check_here(system: ActorSystem | Any, what: str) -> None:
+def check_here(system: System | Any, what: str) -> None:
     """Refuse calls that are allowed only on the event loop of the system.
 
     A system that has not started has no event loop yet.

@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from effactor.actors.settings.spawn_options import SpawnOptions
     from effactor.actors.virtual.ids import VirtualId
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.virtual.active_actors import Activations
 
 
-def known_cell(system: ActorSystem, ref: ActorRef[Any]) -> Cell | None:
+def known_cell(system: System, ref: ActorRef[Any]) -> Cell | None:
     """Find the actor that a ref names, also if it has stopped; None if there is none."""
     bound: Any = binding_of(ref)
     home = getattr(bound, "system", None)
@@ -30,13 +30,13 @@ def known_cell(system: ActorSystem, ref: ActorRef[Any]) -> Cell | None:
     return system.find(ref)
 
 
-def receiver(system: ActorSystem, ref: ActorRef[Any]) -> Cell | None:
+def receiver(system: System, ref: ActorRef[Any]) -> Cell | None:
     """Find whom a message goes to: as `known_cell`, or a virtual actor, made if need be."""
     bound = binding_of(ref)
     return bound.cell_in(system) if type(bound) is Address else known_cell(system, ref)
 
 
-def tell_late(system: ActorSystem, ref: ActorRef[Any], message: object) -> None:
+def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
     """Send the message of a timer, which can neither wait for room nor learn that there is none.
 
     If the receiver does not take it, it is a dead letter.
@@ -83,7 +83,7 @@ class Address(Unbound):
         """Make a ref for the program."""
         return ActorRef(self.path, None, self)
 
-    def cell_in(self, system: ActorSystem) -> Cell:
+    def cell_in(self, system: System) -> Cell:
         """Return the incarnation to send to, for a program of *system*; without one, make it.
 
         Raises:

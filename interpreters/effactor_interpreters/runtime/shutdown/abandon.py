@@ -18,10 +18,10 @@ from effactor_interpreters.runtime.messages.system_messages import Continue
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
-def abandon(system: ActorSystem, parked: Iterable[Any] = ()) -> None:
+def abandon(system: System, parked: Iterable[Any] = ()) -> None:
     """Close whatever still waits; it performs no effects any more.
 
     *parked* are drivers of actors that crashed.

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 CLOSED_TO_ALL: Final = "accepts no more messages from outside, because the system is shutting down"
 
@@ -58,7 +58,7 @@ class Gate:
     inline = False  # the gate does not see what an idle actor handles on its sender's stack
     direct = False
 
-    def __init__(self, system: ActorSystem) -> None:
+    def __init__(self, system: System) -> None:
         """Wrap the world of *system*; the caller puts the gate in its place."""
         self._system = system
         self._world = system.world

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from effactor.actors.settings.shutdown import ShutdownManner, ShutdownMode
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer, World
 
 GRACE: Final = 1.0
@@ -78,7 +78,7 @@ class Phase(Enum):
 class Shutdown:
     """The end of one system."""
 
-    def __init__(self, system: ActorSystem) -> None:
+    def __init__(self, system: System) -> None:
         """Begin nothing yet."""
         self.phase: Phase = Phase.RUNNING
         self._system = system
@@ -346,7 +346,7 @@ class Shutdown:
         self._ended.set()
 
 
-def waits_inside(system: ActorSystem) -> Cell | None:
+def waits_inside(system: System) -> Cell | None:
     """Find the actor of a system that cannot go on before the code that runs now.
 
     Its handler runs now, or awaits the task that runs now: itself, in a `gather`, or as a

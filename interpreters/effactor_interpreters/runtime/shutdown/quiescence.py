@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 _AT_REST: Final = frozenset({IDLE, STOPPED})
 
@@ -27,7 +27,7 @@ _AT_REST: Final = frozenset({IDLE, STOPPED})
 class Rest:
     """Checks until the system is at rest. It is also the reply object of its probes."""
 
-    def __init__(self, system: ActorSystem, callback: Callable[[], None]) -> None:
+    def __init__(self, system: System, callback: Callable[[], None]) -> None:
         """Begin to look soon."""
         self._system = system
         self._callback = callback

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor.streams.stream import Stream
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -31,7 +31,7 @@ class Items(Iterated[Any]):
 
     __slots__ = ("_here", "_pump")
 
-    def __init__(self, system: ActorSystem, stream: Stream[Any, Any, Any]) -> None:
+    def __init__(self, system: System, stream: Stream[Any, Any, Any]) -> None:
         super().__init__()
         self._here: Iterator[Any] | None = iter(())  # None after the last one
         self._pump = _Pump(system, stream)
@@ -70,7 +70,7 @@ class Items(Iterated[Any]):
 class _Pump:
     """The program that runs a stream for a loop."""
 
-    def __init__(self, system: ActorSystem, stream: Stream[Any, Any, Any]) -> None:
+    def __init__(self, system: System, stream: Stream[Any, Any, Any]) -> None:
         self.system = system
         self.run = stream.begin()
         if self.run.event is not no_event:
@@ -96,7 +96,7 @@ class _Pump:
         system.bind()
         given = self._given = system.loop.create_future()
         if task is None:
-            work = system.run_free(self._serve().ensure(self.run.close))
+            work = system.public.run_free(self._serve().ensure(self.run.close))
             task = self.task = system.loop.create_task(work, name="async for")
             task.add_done_callback(self._ended)
         elif self._wanted is not None and not self._wanted.done():  # else it is being left

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from effactor.streams.sources import Opened
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -69,7 +69,7 @@ class Reader:
     that task, but without a turn of the loop.
     """
 
-    def __init__(self, system: ActorSystem, items: AsyncIterable[Any], ahead: int) -> None:
+    def __init__(self, system: System, items: AsyncIterable[Any], ahead: int) -> None:
         """Begin nothing yet."""
         self._loop: AbstractEventLoop = system.loop
         self._items = items
@@ -208,7 +208,7 @@ def _open(operation: Open, fiber: Fiber) -> Opened:
     system, source = fiber.owner.system, operation.source
     origin: Any = source.origin
     if isinstance(origin, Subscription):
-        messages: Opened = system.messages(origin)
+        messages: Opened = system.public.messages(origin)
         return messages
     if isinstance(origin, Channel):
         return origin  # pyright: ignore[reportUnknownVariableType]

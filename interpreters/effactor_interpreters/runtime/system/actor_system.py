@@ -3,45 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-import math
-import sys
-from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Final, Self, TypedDict, overload
+from typing import TYPE_CHECKING, Any, Self, TypedDict, overload
 
 from typing_extensions import TypeVar, Unpack, override
 
 from effactor.actors.settings.spawn_options import props
-from effactor.actors.settings.supervision import a_strategy
-from effactor.arguments import count, seconds, waiting_time
+from effactor.arguments import count
 from effactor.programs.exits import Interrupted
 from effactor.programs.operations.arguments import check_stop_mode
 from effactor.programs.structure import a_program
 from effactor.streams.stream import a_stream
-from effactor.topics.broker import Broker
 from effactor.topics.operations import a_topic
 from effactor.topics.subscription import subscription_of
 from effactor.topics.topic import Topic
-from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
-from effactor_interpreters.runtime.engine.concurrency.wait_queues import Contents
 from effactor_interpreters.runtime.engine.synchronous import answer_of
 from effactor_interpreters.runtime.kernel.current_task import current_tasks
 from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.scheduler import MANY_TOLD, Scheduler
+from effactor_interpreters.runtime.kernel.scheduler import MANY_TOLD
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.streams.items import Items
 from effactor_interpreters.runtime.system import snapshots
-from effactor_interpreters.runtime.system.event_stream import Events
-from effactor_interpreters.runtime.system.names import NAMELESS
-from effactor_interpreters.runtime.system.operations import OPERATIONS
-from effactor_interpreters.runtime.system.reactions import REACTIONS
-from effactor_interpreters.runtime.system.registry import Registry
-from effactor_interpreters.runtime.system.timers import Timers
+from effactor_interpreters.runtime.system.system import System
 from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
-from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
+from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING
 
 if TYPE_CHECKING:
+    from collections import deque
     from collections.abc import Callable, Coroutine, Mapping
     from concurrent.futures import Executor
 
@@ -55,11 +43,11 @@ if TYPE_CHECKING:
     from effactor.agents.task import Assignment, Task, TaskResult
     from effactor.programs.program import Program
     from effactor.streams.stream import Stream
-    from effactor.topics.broker import MessageIterator
+    from effactor.topics.broker import Broker, MessageIterator
     from effactor.topics.subscription import Subscription
     from effactor.topics.topic import Key
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+    from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
+    from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World
 
 A = TypeVar("A")
@@ -69,10 +57,6 @@ Out = TypeVar("Out")
 R = TypeVar("R")
 
 
-_HERE: ContextVar[ActorSystem | None] = ContextVar("effactor_system", default=None)
-"""The system of the innermost `async with`."""
-
-
 class Asking(TypedDict, total=False):
     """Keywords of `ask`, for its overloads."""
 
@@ -80,54 +64,13 @@ class Asking(TypedDict, total=False):
     options: SendOptions | None
 
 
-def world_here(*, inline: bool = True) -> World:
-    """Return the default world: the simulated one in a scenario, otherwise the live one.
-
-    Without *inline* no idle actor handles asks on the sender's stack.
-    """
-    try:
-        simulated: World | None = getattr(asyncio.get_running_loop(), "effactor_world", None)
-    except RuntimeError:
-        simulated = None
-    if simulated is not None:
-        return simulated
-    # The one place where the runtime names a world: users write ActorSystem("bank")
-    # and mean the live one.
-    from effactor_interpreters.live.world import LiveWorld
-
-    return LiveWorld(inline=inline)
-
-
-_FOR_USERS: Final = frozenset(
-    {
-        *("actors", "ask", "dead_letters", "events", "get_actor", "items", "load_state"),
-        *("messages", "name", "publish", "run_free", "save_state", "serve", "shutdown"),
-        *("spawn", "stop", "tell"),
-    }
-)
-
-
-class _SystemType(type):
-    """Shows only the methods for users to `dir`, `help` and `unittest.mock`.
-
-    The others have no underscore because all of the runtime calls them.
-    """
-
-    @override
-    def __dir__(cls) -> list[str]:
-        return [name for name in super().__dir__() if name[:2] == "__" or name in _FOR_USERS]
-
-
-class ActorSystem(Registry, metaclass=_SystemType):
+class ActorSystem:
     """A system of actors on one event loop.
 
     Write `async with ActorSystem("bank") as system`: at the end of the block, all actors stop.
     Without the block, the system starts with its first actor or program, and `await
     system.shutdown()` stops it. A system that still runs when its event loop closes is shut down
     with a warning. All actors run on the thread of the event loop.
-
-    `dead_letters` holds the latest unhandled messages, except those that a full mailbox with
-    `"drop_oldest"` has dropped.
 
     Args:
         name: First segment of full paths, such as `/bank/counter`. None means `system`. If several
@@ -162,53 +105,37 @@ class ActorSystem(Registry, metaclass=_SystemType):
         world: World | None = None,
     ) -> None:
         """Create a system. It starts with its first actor or program."""
-        is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
-        if not is_text or name == "" or "/" in (name or ""):
-            msg = f"ActorSystem: name must be a string without slashes, got {quoted(name)}"
-            raise ValueError(msg)
-        a_strategy("ActorSystem: strategy", strategy)
-        if world is None:
-            world = world_here()
-        count("ActorSystem", "dead_letters", dead_letters, 0, most=sys.maxsize)
-        count("ActorSystem", "dead_letter_bytes", dead_letter_bytes, 0)
-        called = NAMELESS if name is None else name
-        super().__init__(called, world, strategy, dead_letters, dead_letter_bytes)
-        self.is_nameless: bool = name is None
-        waiting_time("ActorSystem", ask_timeout, "ask_timeout")
-        self.ask_timeout: float | None = None if ask_timeout == math.inf else ask_timeout
-        self.slow: float | None = seconds("ActorSystem", "slow", slow)
-        self.dispatchers: Dispatchers = Dispatchers(dispatchers)
-        self.events: Events = Events(self)
-        self.runs: dict[Run, None] = {}
-        self.coordination: Contents = Contents()
-        self.timers: Timers = Timers()
-        self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = OPERATIONS
-        self.reactions = REACTIONS
-        self.virtual_actors: VirtualActorRegistry | None = None
-        if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
-            made = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
-            made = "; write RedisBroker(url)" if isinstance(broker, str) else made
-            msg = f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}"
-            raise TypeError(msg)
-        self._broker = broker
-        self._outer: ActorSystem | None = None
-        self.subscriptions: Subscriptions | None = None
+        self._system = System(
+            self,
+            name,
+            world,
+            strategy,
+            ask_timeout,
+            dispatchers,
+            slow,
+            dead_letters,
+            dead_letter_bytes,
+            broker,
+        )
 
     @override
     def __repr__(self) -> str:
-        state = "closing" if self.closing else "open"
-        return f"<ActorSystem {self.name!r}, {len(self.cells)} actors, {state}>"
+        return repr(self._system)
 
-    @override
-    def __dir__(self) -> list[str]:
-        return sorted({*dir(type(self)), *_FOR_USERS})
+    @property
+    def name(self) -> str:
+        """The name of the system: the first segment of full paths."""
+        return self._system.name
 
-    @override
-    def bind(self) -> None:
-        is_new = self.loop is None
-        super().bind()
-        if is_new and self._broker is not None:
-            _ = self.topics  # from now on other processes reach it
+    @property
+    def events(self) -> Events:
+        """The events of the system: `system.events.subscribe(print)`."""
+        return self._system.events
+
+    @property
+    def dead_letters(self) -> deque[DeadLetter]:
+        """The latest unhandled messages, except those that `"drop_oldest"` has dropped."""
+        return self._system.dead_letters
 
     # ------------------------------------------------------------ actors
 
@@ -235,10 +162,10 @@ class ActorSystem(Registry, metaclass=_SystemType):
             ActorStopped: If the system is shutting down.
         """
         if not options and type(actor) is type:
-            ref: ActorRef[M] | None = self.simple_root(actor, name)
+            ref: ActorRef[M] | None = self._system.simple_root(actor, name)
             if ref is not None:
                 return ref
-        return await self.spawn_child(None, actor, name, props("spawn", options))
+        return await self._system.spawn_child(None, actor, name, props("spawn", options))
 
     async def get_actor(self, path: str) -> ActorRef[Any]:
         """Find a running actor by its path.
@@ -255,20 +182,12 @@ class ActorSystem(Registry, metaclass=_SystemType):
             ActorStopped: If the system is shutting down, or no process has the system of the path.
         """
         if "://" in str(path):
-            return await self.look_up(path)
-        return self.reached(path)
-
-    async def look_up(self, path: str) -> ActorRef[Any]:
-        """Find a running actor by its address for other processes."""
-        cell = self.local(path)
-        found: ActorRef[Any] = (
-            cell.ref if cell else await self.topics.remote_for(path).lookup(self, path)
-        )
-        return found
+            return await self._system.look_up(path)
+        return self._system.reached(path)
 
     def actors(self) -> dict[str, ActorRef[Any]]:
         """Return the refs of all running actors by path, in the order of their start."""
-        return {path: cell.ref for path, cell in list(self.cells.items())}
+        return {path: cell.ref for path, cell in list(self._system.cells.items())}
 
     def waiting_messages(self) -> dict[str, int]:
         """Return how many messages wait in the mailbox of each running actor, by path.
@@ -276,10 +195,12 @@ class ActorSystem(Registry, metaclass=_SystemType):
         The message that an actor is handling is not counted. In the simulator, messages that are on
         their way are not counted, either. A pool has one mailbox for all its actors.
         """
-        return {path: len(cell.front.mailbox or ()) for path, cell in list(self.cells.items())}
+        return {
+            path: len(cell.front.mailbox or ()) for path, cell in list(self._system.cells.items())
+        }
 
     @staticmethod
-    def start_alone(
+    def _start_alone(
         actor: Actor[M], name: str | None = None, **options: Unpack[SpawnOptions]
     ) -> Coroutine[Any, Any, ActorRef[M]]:
         """Start an actor in a private system: `actor.start(name)` calls this."""
@@ -328,8 +249,10 @@ class ActorSystem(Registry, metaclass=_SystemType):
             ActorNotFound: If there is no actor at the path. The error names similar paths.
             ActorStopped: If the system is shutting down.
         """
-        self.bind()
-        return await self.target("ask", target).ask(message, timeout=timeout, options=options)
+        self._system.bind()
+        return await self._system.target("ask", target).ask(
+            message, timeout=timeout, options=options
+        )
 
     @overload
     async def tell(
@@ -354,8 +277,8 @@ class ActorSystem(Registry, metaclass=_SystemType):
             ActorNotFound: If there is no actor at the path. The error names similar paths.
             ActorStopped: If the system is shutting down.
         """
-        self.bind()
-        await self.target("tell", target).tell(message, options=options)
+        self._system.bind()
+        await self._system.target("tell", target).tell(message, options=options)
 
     async def stop(self, target: ActorRef[Any] | str, mode: StopManner = "graceful") -> None:
         """Stop an actor, given by its path or ref; see `ref.stop`.
@@ -364,19 +287,11 @@ class ActorSystem(Registry, metaclass=_SystemType):
             ActorNotFound: If there is no actor at the path. The error names similar paths.
             ActorStopped: If the system is shutting down.
         """
-        self.bind()
+        self._system.bind()
         check_stop_mode("stop", mode)
-        await self.target("stop", target).stop(mode)
+        await self._system.target("stop", target).stop(mode)
 
     # ------------------------------------------------------------ topics
-
-    @property
-    @override
-    def topics(self) -> Subscriptions:
-        if self.subscriptions is None:
-            self.bind()
-            self.subscriptions = Subscriptions(self, self._broker)
-        return self.subscriptions
 
     async def publish(self, topic: Topic[M], message: M, *, key: Key | None = None) -> None:
         """Publish a message to a topic, and wait until the broker has stored it.
@@ -394,24 +309,24 @@ class ActorSystem(Registry, metaclass=_SystemType):
             TypeError: If *topic* is not a topic, *message* has the wrong type, or *key* is neither
                 a string nor an integer.
         """
-        subscriptions = self.subscriptions
-        if subscriptions is None or asyncio._get_running_loop() is not self.loop:  # noqa: SLF001 - as in `run_free`
-            self.bind()
-            subscriptions = self.topics
+        system = self._system
+        subscriptions = system.subscriptions
+        if subscriptions is None or asyncio._get_running_loop() is not system.loop:  # noqa: SLF001 - as in `run_free`
+            system.bind()
+            subscriptions = system.topics
         if type(topic) is not Topic:
             a_topic("publish", topic)
         key = topic.key_of(message, key)
-        if self.closing:
-            self.ending.check_outside("cannot publish messages any more")
-        sender: Any = current_tasks.get(self.loop) if self.native else self.current_cell()
+        if system.closing:
+            system.ending.check_outside("cannot publish messages any more")
+        sender: Any = current_tasks.get(system.loop) if system.native else system.current_cell()
         sender = sender.front if isinstance(sender, Cell) else None
         waits = subscriptions.broker.publish(topic, message, key, sender)
-        scheduler: Scheduler = self
-        scheduler.told += 1
+        system.told += 1
         if waits is not None:
             await waits
-        elif scheduler.told >= MANY_TOLD:
-            await self.let_others_run()
+        elif system.told >= MANY_TOLD:
+            await system.let_others_run()
 
     def messages(
         self, topic: Topic[M] | Subscription[M], *, capacity: int = MOST_WAITING
@@ -433,8 +348,8 @@ class ActorSystem(Registry, metaclass=_SystemType):
             TypeError: If *topic* is neither, or *capacity* is not an integer.
             ValueError: If *capacity* is less than 1.
         """
-        self.bind()
-        subscription, topics = subscription_of("messages", topic), self.topics
+        self._system.bind()
+        subscription, topics = subscription_of("messages", topic), self._system.topics
         count("messages", "capacity", capacity)
         if subscription.group is None:
             return Messages(Buffer(topics, subscription, capacity))
@@ -456,7 +371,7 @@ class ActorSystem(Registry, metaclass=_SystemType):
             TypeError: If *stream* is not a stream.
         """
         a_stream("items", "stream", stream)
-        return Items(self, stream)
+        return Items(self._system, stream)
 
     # ------------------------------------------------------------ states
 
@@ -477,7 +392,7 @@ class ActorSystem(Registry, metaclass=_SystemType):
         Raises:
             RuntimeError: In a handler, because it would wait for itself.
         """
-        return snapshots.save(self)
+        return snapshots.save(self._system)
 
     def load_state(
         self, states: Mapping[str, Any], unknown: snapshots.Unknown = "fail"
@@ -503,7 +418,7 @@ class ActorSystem(Registry, metaclass=_SystemType):
             TypeError: If *states* is not a mapping of paths, or an actor has no `load_state`.
             ValueError: If *unknown* has another value, or an actor occurs twice.
         """
-        return snapshots.load(self, states, unknown)
+        return snapshots.load(self._system, states, unknown)
 
     # ------------------------------------------------------------ programs
 
@@ -523,17 +438,18 @@ class ActorSystem(Registry, metaclass=_SystemType):
                 exceptions, and defects, are raised directly. For `HandlerFailed`, the exception of
                 the handler is raised.
         """
-        loop = self.loop
+        system = self._system
+        loop = system.loop
         if loop is None or asyncio._get_running_loop() is not loop:  # noqa: SLF001 - None is no error
-            self.bind()
+            system.bind()
         program = a_program("run_free", "program", program)
-        cell = self.current_cell()
+        cell = system.current_cell()
         if cell is not None:
             answer: A = await cell.run_program(program)
             return answer
-        if self.closing:
-            self.ending.check_outside("cannot run programs any more")
-        run = Run(self, program)
+        if system.closing:
+            system.ending.check_outside("cannot run programs any more")
+        run = Run(system, program)
         outcome = run.begin()
         if outcome is None:
             outcome = await run.end()
@@ -583,9 +499,10 @@ class ActorSystem(Registry, metaclass=_SystemType):
             TypeError: If *timeout* is not a number.
             ValueError: If *mode* is unknown, or *timeout* is negative or not finite.
         """
-        await self.ending.run(mode, timeout, together=together)
-        if self.subscriptions is not None:
-            await self.subscriptions.finish()
+        system = self._system
+        await system.ending.run(mode, timeout, together=together)
+        if system.subscriptions is not None:
+            await system.subscriptions.finish()
 
     async def serve(self, *, timeout: float | None = 10.0) -> None:
         """Run until the process gets SIGTERM or SIGINT (Ctrl-C), then shut down gracefully.
@@ -601,46 +518,19 @@ class ActorSystem(Registry, metaclass=_SystemType):
             RuntimeError: In a handler, because it would wait for itself; and outside of the main
                 thread, because only the main thread receives signals.
         """
-        await self.ending.serve(timeout)
-
-    def forget_run(self, run: Run) -> None:
-        """Take a run out that has ended."""
-        del self.runs[run]
-        if self.closing and not self.runs:
-            self.ending.advance()
+        await self._system.ending.serve(timeout)
 
     @staticmethod
-    def here(where: str) -> ActorSystem:
-        """Return the system of the current handler, or of the innermost `async with`.
-
-        Args:
-            where: The calling function, for the error.
-
-        Raises:
-            RuntimeError: If there is none.
-        """
-        task: Any = asyncio.current_task()
-        system: ActorSystem | None = task.system if isinstance(task, Cell) else _HERE.get()
-        if system is None:
-            msg = (
-                f'{where}: there is no current actor system; write the loop inside of "async with '
-                'ActorSystem()", or write "async for item in system.items(stream)"'
-            )
-            raise RuntimeError(msg)
-        return system
-
-    def enter(self) -> None:
-        """Attach the system to the running loop, and let `here` return it."""
-        self.bind()
-        self._outer = _HERE.get()
-        _HERE.set(self)
+    def _here(where: str) -> ActorSystem:
+        return System.here(where).public
 
     async def __aenter__(self) -> Self:
         """Attach the system to the running loop, and connect its broker."""
-        self.enter()
-        if self._broker is not None:
+        system = self._system
+        system.enter()
+        if system.given_broker is not None:
             try:
-                await self.topics.broker.start()
+                await system.topics.broker.start()
             except BaseException:
                 await self.__aexit__(None)
                 raise
@@ -648,5 +538,10 @@ class ActorSystem(Registry, metaclass=_SystemType):
 
     async def __aexit__(self, kind: object, *_error: object) -> None:
         """Shut down the system."""
-        _HERE.set(self._outer)
+        self._system.leave()
         await self.shutdown("drain" if kind is None else "now")
+
+
+def system_of(public: ActorSystem) -> System:
+    """Return the runtime's side of a system."""
+    return public._system  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]

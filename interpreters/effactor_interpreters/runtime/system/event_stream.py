@@ -20,7 +20,7 @@ from effactor_interpreters.runtime.kernel.thread_check import check_here
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 _ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
     kind for base in (events.MessageEvent, events.ActorEvent) for kind in base.__subclasses__()
@@ -66,7 +66,7 @@ class Subscription:
 class Events:
     """The events of a system: `system.events`."""
 
-    def __init__(self, system: ActorSystem) -> None:
+    def __init__(self, system: System) -> None:
         self._system = system
         self._subscriptions: tuple[Subscription, ...] = ()
         self._of_kind: dict[type[events.SystemEvent], tuple[Subscription, ...]] = {}
@@ -194,7 +194,7 @@ class EventStream:
         subscribed: Events,
         kinds: tuple[type[events.SystemEvent], ...],
         capacity: int,
-        system: ActorSystem,
+        system: System,
     ) -> None:
         count("stream", "capacity", capacity)
         self.missed: int = 0

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from weakref import ref
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 NAMELESS: Final = "system"
 """What the first nameless system is called, and what paths may call any of them."""
@@ -22,11 +22,11 @@ class Names:
     """
 
     def __init__(self) -> None:
-        self._nameless: dict[int, ref[ActorSystem]] = {}
+        self._nameless: dict[int, ref[System]] = {}
         self._private = count(1)
         self._lock = threading.Lock()
 
-    def nameless(self, system: ActorSystem) -> str:
+    def nameless(self, system: System) -> str:
         """Name a system, with the lowest free number: `system`, `system-2` and so on."""
         with self._lock:
             for number in count(1):

@@ -57,7 +57,7 @@ if TYPE_CHECKING:
 
     from effactor.actors.ref import ActorRef
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 _LOG = logging.getLogger("effactor.program")
 _LEVELS = logging.getLevelNamesMapping()
@@ -132,7 +132,7 @@ def _join(operation: ops.Join, fiber: Fiber) -> Any:
     return SUSPENDED
 
 
-def _its_actor(ref: ActorRef[Any], system: ActorSystem) -> Cell | None:
+def _its_actor(ref: ActorRef[Any], system: System) -> Cell | None:
     """Find the actor of a ref, or None if it has stopped.
 
     An actor of another system is an error.
@@ -169,7 +169,7 @@ def _lookup(operation: ops.Lookup[Any, Any], fiber: Fiber) -> Any:
         raise OperationFailed(error) from None
 
 
-async def _look_up(system: ActorSystem, path: str) -> ActorRef[Any]:
+async def _look_up(system: System, path: str) -> ActorRef[Any]:
     """Find an actor of another process."""
     try:
         return await system.look_up(path)

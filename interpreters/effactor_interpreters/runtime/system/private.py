@@ -13,7 +13,8 @@ from effactor.programs.operations.arguments import check_spawn
 from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, world_here
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.system import System, world_here
 
 if TYPE_CHECKING:
     from effactor.actors.actor import Actor
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 M = TypeVar("M")
 
 
-class PrivateSystem(ActorSystem):
+class PrivateSystem(System):
     """The system of one actor, its descendants and what they start; it ends with the actor.
 
     A ready instance cannot be created again, so the actor's failure stops it. All others are
@@ -37,7 +38,9 @@ class PrivateSystem(ActorSystem):
         # asks on the sender's stack. It also keeps them small: they need one driver.
         world = world_here(inline=False)
         self._number: int = world.names.private()
-        super().__init__(f"private-{self._number}", world=world)
+        public = object.__new__(ActorSystem)  # its constructor would make a second system
+        public._system = self  # pyright: ignore[reportPrivateUsage]
+        super().__init__(public, f"private-{self._number}", world)
         self.is_private: bool = True
         # Refs are equal if path and incarnation are, and users choose names.
         self.incarnation: int = self._number

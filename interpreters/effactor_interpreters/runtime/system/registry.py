@@ -61,7 +61,7 @@ if TYPE_CHECKING:
     from effactor.actors.settings.supervision import SupervisorStrategy
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
     from effactor_interpreters.runtime.world import World
 
@@ -283,7 +283,7 @@ class Registry(Scheduler):
     @cached_property
     def ending(self) -> Shutdown:
         """The state of its shutdown, made when first needed: many systems are never shut down."""
-        return Shutdown(cast("ActorSystem", self))
+        return Shutdown(cast("System", self))
 
     @property
     def is_over(self) -> bool:
@@ -322,7 +322,7 @@ class Registry(Scheduler):
         """Find the living actor that a ref of any origin names."""
         cell = self.cells.get(ref.path)
         if cell is None and "://" in ref.path:
-            path, system = ref.path, cast("ActorSystem", self)
+            path, system = ref.path, cast("System", self)
             return self.local(path) or self.topics.remote_for(path).cell(system, path)
         if cell is None or ref.incarnation is None or ref.incarnation == cell.ref.incarnation:
             return cell
@@ -400,7 +400,7 @@ class Registry(Scheduler):
         bound = binding_of(target)
         if not isinstance(bound, Unbound):
             return bound
-        return self.find(target) or MissingActor(cast("ActorSystem", self), target)
+        return self.find(target) or MissingActor(cast("System", self), target)
 
     def nobody(self, ref: ActorRef[Any], message: Any) -> ActorStopped:
         """Make the error of an ask to a ref that names no living actor."""

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 Unknown = Literal["fail", "skip"]
 
@@ -102,15 +102,13 @@ def _fail(reply: asyncio.Future[Any], error: BaseException) -> None:
         reply.set_exception(error)
 
 
-def save(system: ActorSystem) -> Coroutine[Any, Any, dict[str, Any]]:
+def save(system: System) -> Coroutine[Any, Any, dict[str, Any]]:
     """Do what `ActorSystem.save_state` promises; what it must not be called from is at once."""
     _check_outside(system, "save_state")
     return _save(system)
 
 
-def load(
-    system: ActorSystem, states: Mapping[str, Any], unknown: Unknown
-) -> Coroutine[Any, Any, None]:
+def load(system: System, states: Mapping[str, Any], unknown: Unknown) -> Coroutine[Any, Any, None]:
     """Do what `ActorSystem.load_state` promises; wrong arguments are errors at once."""
     _check_outside(system, "load_state")
     if not isinstance(states, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
@@ -122,7 +120,7 @@ def load(
     return _load(system, _targets(system, states, unknown))
 
 
-def _check_outside(system: ActorSystem, where: str) -> None:
+def _check_outside(system: System, where: str) -> None:
     check_here(system, where)
     cell = system.current_cell()
     if cell is not None and cell.system is system:
@@ -133,7 +131,7 @@ def _check_outside(system: ActorSystem, where: str) -> None:
         raise RuntimeError(msg)
 
 
-async def _save(system: ActorSystem) -> dict[str, Any]:
+async def _save(system: System) -> dict[str, Any]:
     if system.loop is None:
         return {}
     system.bind()
@@ -160,9 +158,7 @@ async def _save(system: ActorSystem) -> dict[str, Any]:
     return states
 
 
-def _targets(
-    system: ActorSystem, states: Mapping[str, Any], unknown: Unknown
-) -> list[tuple[Cell, Any]]:
+def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> list[tuple[Cell, Any]]:
     """Find the actors, in the order of their start, each with a state of its own."""
     found: dict[Cell, Any] = {}
     missing: dict[str, tuple[str, ...]] = {}
@@ -199,7 +195,7 @@ def _copied(path: str, state: Any) -> Any:
         raise
 
 
-async def _load(system: ActorSystem, targets: list[tuple[Cell, Any]]) -> None:
+async def _load(system: System, targets: list[tuple[Cell, Any]]) -> None:
     if not targets:
         return
     system.bind()

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from effactor.topics.broker import Batch
     from effactor.topics.subscription import Subscription
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 
@@ -80,7 +80,7 @@ class _Source:
     def __init__(self, subscriptions: Subscriptions, subscription: Subscription[Any]) -> None:
         self.subscriptions = subscriptions
         self.subscription = subscription
-        self.system: ActorSystem = subscriptions.system
+        self.system: System = subscriptions.system
         self.is_over: bool = self.system.closing
         self.waiter: Future[Iterator[Any]] | None = None
         subscriptions.loops[self] = None

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor.topics.subscription import Subscription
     from effactor.topics.topic import Key
     from effactor_interpreters.remote.actors import RemoteActors
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 MOST_WAITING: Final = 10_000
 """How many messages may wait for a subscriber. What is published then is a dead letter for it: no
@@ -57,7 +57,7 @@ class Loop(Protocol):
 class Subscriptions:
     """The subscriptions of one system: a `Listener` of its broker."""
 
-    def __init__(self, system: ActorSystem, broker: Broker | None) -> None:
+    def __init__(self, system: System, broker: Broker | None) -> None:
         """Begin without subscriptions; without a broker, make one."""
         self._own: MemoryBroker | None = None
         if broker is None:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from effactor.actors.settings.spawn_options import SpawnOptions
     from effactor.actors.settings.stop_policy import AfterIdle
     from effactor.actors.virtual.registry_store import RegistryStore
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
 
 
 @final
@@ -33,10 +33,8 @@ class Activations:
 
     __slots__ = ("_context", "_idle", "_kinds", "active", "callbacks", "store", "system")
 
-    def __init__(
-        self, system: ActorSystem, store: RegistryStore | None, idle: AfterIdle | None
-    ) -> None:
-        self.system: ActorSystem = system
+    def __init__(self, system: System, store: RegistryStore | None, idle: AfterIdle | None) -> None:
+        self.system: System = system
         self.store: RegistryStore | None = store
         self.active: dict[VirtualId, Activation] = {}  # in the order they began
         # Told when one has left memory.
@@ -45,7 +43,7 @@ class Activations:
         self._context: Context = copy_context()
         self._kinds: dict[str, type[Actor[Any]]] = {}  # the classes, by what names call them
         if store is not None:
-            store.serve(system)
+            store.serve(system.public)
 
     def look(self, where: str, cls: type[Actor[Any]], id_: str, how: SpawnOptions) -> Activation:
         """Return the activation of a class and an id, which is running if there was one.

@@ -13,7 +13,7 @@ from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.asking.asker import join
 from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.virtual.active_actors import Activations
 from effactor_interpreters.runtime.virtual.sending import Messages
 
@@ -75,14 +75,14 @@ class VirtualActorRegistry(Messages):
                 msg = "VirtualActorRegistry: idle_seconds must be > 0, got 0; None means no limit"
                 raise ValueError(msg)
             idle = AfterIdle(idle_seconds)
-        if system.virtual_actors is not None:
+        if system_of(system).virtual_actors is not None:
             msg = (
                 f"VirtualActorRegistry: {quoted(system)} already has a registry, and a system can "
                 "have only one; get it with VirtualActorRegistry.of(system)"
             )
             raise RuntimeError(msg)
-        super().__init__(Activations(system, store, idle))
-        system.virtual_actors = self
+        super().__init__(Activations(system_of(system), store, idle))
+        system_of(system).virtual_actors = self
 
     @staticmethod
     def of(system: ActorSystem) -> VirtualActorRegistry:
@@ -94,7 +94,7 @@ class VirtualActorRegistry(Messages):
         if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
             msg = f"VirtualActorRegistry.of: system must be an ActorSystem, got {quoted(system)}"
             raise TypeError(msg)
-        registry = system.virtual_actors
+        registry = system_of(system).virtual_actors
         if registry is None:
             msg = (
                 f"VirtualActorRegistry.of: {quoted(system)} has no registry yet; create one with "

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.kernel.run import Run
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.events.events import Channel
     from effactor_interpreters.simulation.events.ordering import Order
 
@@ -178,7 +178,7 @@ class InFlight:
                 ]
         return events + [e for e in self._loose if not (isinstance(e, Return) and e.reply.done())]
 
-    def is_any_to(self, system: ActorSystem) -> bool:
+    def is_any_to(self, system: System) -> bool:
         """Tell whether a message is under way to an actor of a system."""
         lines: Iterable[Iterable[Delivery]] = (*self._lines.values(), *self._unstashed.values())
         return any(

@@ -29,7 +29,7 @@ from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.simulation.faults.state import Cut
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 from effactor_interpreters.simulation.scenario.oracles import Oracles
@@ -84,10 +84,10 @@ class Simulation(Oracles, metaclass=_SimulationType):
         self._context: Context | None = None
         self._awaited: asyncio.Task[Any] | None = None
         self.system: ActorSystem = ActorSystem("sim", world=world)
-        world.system = self.system
-        self.system.enter()
-        self.system.log = _LOG
-        self.system.table = operations_of(world)
+        self._system = world.system = system_of(self.system)
+        self._system.enter()
+        self._system.log = _LOG
+        self._system.table = operations_of(world)
 
     @override
     def __dir__(self) -> list[str]:
@@ -210,7 +210,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
             The ref of the actor.
         """
         check_spawn("sim.spawn", actor, name)
-        cell = self.system.create(None, actor, name, props("sim.spawn", options))
+        cell = self._system.create(None, actor, name, props("sim.spawn", options))
         if cell.starting:
             started = self._world.loop().create_future()
             self._world.deliver(cell, Question((START, started)))
@@ -246,8 +246,8 @@ class Simulation(Oracles, metaclass=_SimulationType):
         """
         runs: list[Run] = []
         for program in programs:
-            run = Run(self.system, a_program("sim.run", "program", program))
-            self.system.runs[run] = None
+            run = Run(self._system, a_program("sim.run", "program", program))
+            self._system.runs[run] = None
             self._world.begin_later(run, run.begin)
             runs.append(run)
         left = runs[::-1]
@@ -262,7 +262,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
             self._world.footprints.go_on([run.path for run in runs])
         answers: list[A] = []
         for run in runs:
-            self.system.forget_run(run)
+            self._system.forget_run(run)
         for run in runs:
             outcome = run.fiber.outcome
             if outcome is None or type(outcome) is Interrupted:
@@ -294,9 +294,9 @@ class Simulation(Oracles, metaclass=_SimulationType):
         if isinstance(bound, Cell) and bound.system in self._world.systems:
             self._world.looked_at(bound)
             return bound
-        cell = self.system.find(ref)
+        cell = self._system.find(ref)
         if cell is None:
-            raise ActorNotFound(ref.path, self.system.nearest(ref.path))
+            raise ActorNotFound(ref.path, self._system.nearest(ref.path))
         self._world.looked_at(cell)
         return cell
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
 
 _SHOWN: Final = 3
@@ -68,7 +68,7 @@ class WaitForGraph:
         tasks: The tasks of asyncio that somebody waits for.
     """
 
-    def __init__(self, systems: Iterable[ActorSystem], tasks: Iterable[SimulatedTask[Any]]) -> None:
+    def __init__(self, systems: Iterable[System], tasks: Iterable[SimulatedTask[Any]]) -> None:
         self._waiters: list[Waiter] = []
         self._of_path: dict[str, Waiter] = {}  # for tasks and handlers
         self._of_actor: dict[Cell, list[Waiter]] = {}
@@ -227,7 +227,7 @@ def _awaited(driver: Driver | TaskDriver) -> Any:
     return AsyncioWait(getattr(running, "__self__", None) or running.get_coro(), waited)
 
 
-def waiting(systems: Iterable[ActorSystem]) -> Iterator[tuple[str, Any, Any]]:
+def waiting(systems: Iterable[System]) -> Iterator[tuple[str, Any, Any]]:
     """List who waits: first the handlers of actors, then programs, in the order of their start.
 
     Args:
@@ -246,7 +246,7 @@ def waiting(systems: Iterable[ActorSystem]) -> Iterator[tuple[str, Any, Any]]:
 
 
 def deadlock(
-    systems: Sequence[ActorSystem], tasks: Sequence[SimulatedTask[Any]] = ()
+    systems: Sequence[System], tasks: Sequence[SimulatedTask[Any]] = ()
 ) -> Deadlock | None:
     """Say who waits for whom, who holds what, and whether that is a circle.
 
@@ -303,7 +303,7 @@ def cause_in(error: BaseException) -> Deadlock | None:
     return None
 
 
-def _stashes(systems: Iterable[ActorSystem]) -> Iterator[str]:
+def _stashes(systems: Iterable[System]) -> Iterator[str]:
     """Name the actors that have stashed messages: the others may wait for these."""
     for cell in [cell for system in systems for cell in system.cells.values()]:
         stashed = () if cell.cold_state_made is None else cell.cold_state_made.stashed

@@ -90,7 +90,7 @@ if TYPE_CHECKING:
     from effactor.errors import Deadlock, EscapedEffect, Violation
     from effactor.traces.record import Kind
     from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault
     from effactor_interpreters.simulation.choices.tape import Tape
@@ -184,7 +184,7 @@ class SimulatedWorld:
             self.footprints.attach(self)
         self.system: Any = None
         self.names: Names = Names()
-        self.systems: list[ActorSystem] = []
+        self.systems: list[System] = []
         # Abstract for mypy alone: what it does not define, it refuses.
         self._loop = SimulatedLoop(self)  # type: ignore[abstract]
         self.chance: Randomness = Randomness(seed, self.footprints)
@@ -198,7 +198,7 @@ class SimulatedWorld:
         self._counts: dict[str | Key, int] = {}  # events caused so far
         self._ended = False
         self._max_refuels = max_refuels
-        self._awaiting_rest: list[tuple[ActorSystem, Callable[[], None]]] = []
+        self._awaiting_rest: list[tuple[System, Callable[[], None]]] = []
         self._refuels = 0
         self._affected = SCENARIO  # to whom an event is happening
         self.rounds: Rounds = Rounds(self)
@@ -262,7 +262,7 @@ class SimulatedWorld:
         """Return the loop of handlers' coroutines."""
         return self._loop
 
-    def bound(self, system: ActorSystem) -> None:
+    def bound(self, system: System) -> None:
         """Let another system take part: what it does is recorded, and ends with the rest."""
         system.ready = RunQueue(self)
         if self.footprints is not None:
@@ -637,7 +637,7 @@ class SimulatedWorld:
         self._seq += 1
         self.under_way.begin(run, Beginning(self._seq, run, begin))
 
-    def when_quiet(self, system: ActorSystem, callback: Callable[[], None]) -> None:
+    def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call back as soon as the system is quiescent: this is checked now and after each step."""
         self._awaiting_rest.append((system, callback))
         self._loop.call_soon(self.look_for_rest)

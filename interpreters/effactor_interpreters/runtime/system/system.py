@@ -1,0 +1,164 @@
+"""`System`: the state of an actor system as the runtime sees it; users get its `ActorSystem`."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import sys
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import override
+
+from effactor.actors.settings.supervision import a_strategy
+from effactor.arguments import count, seconds, waiting_time
+from effactor.topics.broker import Broker
+from effactor.traces.quoting import quoted
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
+from effactor_interpreters.runtime.engine.concurrency.wait_queues import Contents
+from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
+from effactor_interpreters.runtime.system.event_stream import Events
+from effactor_interpreters.runtime.system.names import NAMELESS
+from effactor_interpreters.runtime.system.operations import OPERATIONS
+from effactor_interpreters.runtime.system.reactions import REACTIONS
+from effactor_interpreters.runtime.system.registry import Registry
+from effactor_interpreters.runtime.system.timers import Timers
+from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from concurrent.futures import Executor
+
+    from effactor.actors.ref import ActorRef
+    from effactor.actors.settings.supervision import SupervisorStrategy
+    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.kernel.run import Run
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+    from effactor_interpreters.runtime.world import World
+
+_HERE: ContextVar[System | None] = ContextVar("effactor_system", default=None)
+"""The system of the innermost `async with`."""
+
+
+def world_here(*, inline: bool = True) -> World:
+    """Return the default world: the simulated one in a scenario, otherwise the live one.
+
+    Without *inline* no idle actor handles asks on the sender's stack.
+    """
+    try:
+        simulated: World | None = getattr(asyncio.get_running_loop(), "effactor_world", None)
+    except RuntimeError:
+        simulated = None
+    if simulated is not None:
+        return simulated
+    # The one place where the runtime names a world: users write ActorSystem("bank")
+    # and mean the live one.
+    from effactor_interpreters.live.world import LiveWorld
+
+    return LiveWorld(inline=inline)
+
+
+class System(Registry):
+    """What the cells of one actor system share."""
+
+    def __init__(
+        self,
+        public: ActorSystem,
+        name: str | None,
+        world: World | None,
+        strategy: SupervisorStrategy = DEFAULT_STRATEGY,
+        ask_timeout: float | None = None,
+        dispatchers: Mapping[str, int | Executor] | None = None,
+        slow: float | None = None,
+        dead_letters: int = 1000,
+        dead_letter_bytes: int = 1_000_000,
+        broker: Broker | None = None,
+    ) -> None:
+        is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
+        if not is_text or name == "" or "/" in (name or ""):
+            msg = f"ActorSystem: name must be a string without slashes, got {quoted(name)}"
+            raise ValueError(msg)
+        a_strategy("ActorSystem: strategy", strategy)
+        if world is None:
+            world = world_here()
+        count("ActorSystem", "dead_letters", dead_letters, 0, most=sys.maxsize)
+        count("ActorSystem", "dead_letter_bytes", dead_letter_bytes, 0)
+        called = NAMELESS if name is None else name
+        super().__init__(called, world, strategy, dead_letters, dead_letter_bytes)
+        self.public: ActorSystem = public
+        self.is_nameless: bool = name is None
+        waiting_time("ActorSystem", ask_timeout, "ask_timeout")
+        self.ask_timeout: float | None = None if ask_timeout == math.inf else ask_timeout
+        self.slow: float | None = seconds("ActorSystem", "slow", slow)
+        self.dispatchers: Dispatchers = Dispatchers(dispatchers)
+        self.events: Events = Events(self)
+        self.runs: dict[Run, None] = {}
+        self.coordination: Contents = Contents()
+        self.timers: Timers = Timers()
+        self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = OPERATIONS
+        self.reactions = REACTIONS
+        self.virtual_actors: VirtualActorRegistry | None = None
+        if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
+            made = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
+            made = "; write RedisBroker(url)" if isinstance(broker, str) else made
+            msg = f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}"
+            raise TypeError(msg)
+        self.given_broker = broker
+        self._outer: System | None = None
+        self.subscriptions: Subscriptions | None = None
+
+    @override
+    def __repr__(self) -> str:
+        state = "closing" if self.closing else "open"
+        return f"<ActorSystem {self.name!r}, {len(self.cells)} actors, {state}>"
+
+    @override
+    def bind(self) -> None:
+        is_new = self.loop is None
+        super().bind()
+        if is_new and self.given_broker is not None:
+            _ = self.topics  # from now on other processes reach it
+
+    @property
+    @override
+    def topics(self) -> Subscriptions:
+        if self.subscriptions is None:
+            self.bind()
+            self.subscriptions = Subscriptions(self, self.given_broker)
+        return self.subscriptions
+
+    async def look_up(self, path: str) -> ActorRef[Any]:
+        """Find a running actor by its address for other processes."""
+        cell = self.local(path)
+        return cell.ref if cell else await self.topics.remote_for(path).lookup(self, path)
+
+    def forget_run(self, run: Run) -> None:
+        """Take a run out that has ended."""
+        del self.runs[run]
+        if self.closing and not self.runs:
+            self.ending.advance()
+
+    @staticmethod
+    def here(where: str) -> System:
+        """Return the system of the current handler, or of the innermost `async with`."""
+        task: Any = asyncio.current_task()
+        system: System | None = task.system if isinstance(task, Cell) else _HERE.get()
+        if system is None:
+            msg = (
+                f'{where}: there is no current actor system; write the loop inside of "async with '
+                'ActorSystem()", or write "async for item in system.items(stream)"'
+            )
+            raise RuntimeError(msg)
+        return system
+
+    def enter(self) -> None:
+        """Attach the system to the running loop, and let `here` return it."""
+        self.bind()
+        self._outer = _HERE.get()
+        _HERE.set(self)
+
+    def leave(self) -> None:
+        """Let `here` return what it did before `enter`."""
+        _HERE.set(self._outer)
