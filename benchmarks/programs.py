@@ -139,7 +139,7 @@ async def operations(effort: Effort) -> list[Row]:
     async with ActorSystem("programs") as system:
         system_of(system).table = {**system_of(system).table, Next: following}
         # All that these operations look at.
-        fiber: Any = SimpleNamespace(owner=SimpleNamespace(system=system))
+        fiber: Any = SimpleNamespace(owner=SimpleNamespace(system=system_of(system)))
         measured = await compare(
             effort,
             Case("bare", n, bare_draws),

@@ -33,6 +33,7 @@ from effactor.interpreters import (
     SkipRepeats,
 )
 from effactor.topics import Subscription, free_publish, topic
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @asynccontextmanager
@@ -85,7 +86,7 @@ async def kept_but_not_told(*, tells_first: bool = False) -> None:
         orders = await shop.spawn(
             partial(Orders, disk, tells_first=tells_first),
             "orders",
-            mailbox=RedisMailbox(shop.topics.broker, "orders"),
+            mailbox=RedisMailbox(system_of(shop).topics.broker, "orders"),
             middlewares=[SkipRepeats(disk.__contains__)],
         )
         await orders.tell(1)

@@ -22,6 +22,7 @@ from effactor.interpreters import (
     RedisRegistryStore,
     VirtualActorRegistry,
 )
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
@@ -132,7 +133,7 @@ def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World)
         server = RedisModel()
         async with process("shop", server) as shop, process("web", server) as web:
             await web.ask(CLERK, 0)
-            brokers: Any = shop.topics.broker, web.topics.broker
+            brokers: Any = system_of(shop).topics.broker, system_of(web).topics.broker
             inbox, session = brokers[0].session.inbox, brokers[1].session
             clerk = await web.get_actor(CLERK.path)
             session.send(("DEL", inbox.key))  # it expires, and is there again a moment later
@@ -200,7 +201,7 @@ def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -
     async def scenario(_: ActorSystem) -> Any:
         server, slow, other = RedisModel(), Slow(), Clerk()
         async with process("a", away := Network(server)) as a, process("b", server) as b:
-            boxes = [RedisMailbox(each.topics.broker, "box", lease=4) for each in (a, b)]
+            boxes = [RedisMailbox(system_of(each).topics.broker, "box", lease=4) for each in (a, b)]
             starting = asyncio.ensure_future(a.spawn(lambda: slow, "slow", mailbox=boxes[0]))
             await asyncio.sleep(1)
             await a.tell("/slow", 0)

@@ -55,7 +55,7 @@ def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         log: list[Any] = []
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 1), "worker", mailbox=box)
             for number in range(4):
                 await worker.tell(number)
@@ -63,7 +63,7 @@ def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
             await worker.stop("now")  # in the middle of the second message
             await worker.join()
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             assert await worker.ask("last") == "done last"
         return log
@@ -102,7 +102,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
 def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox", tries=3)
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox", tries=3)
             log: list[Any] = []
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             with pytest.raises(ValueError, match="bad"):
@@ -126,14 +126,14 @@ def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any, sender: str) -
             ActorSystem("web", broker=connect()) as web,
         ):
             log: list[Any] = []
-            box = RedisMailbox(shop.topics.broker, "inbox", 2, overflow=overflow)
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2, overflow=overflow)
             worker = await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             await worker.tell(0)
             await asyncio.sleep(1)  # it is being handled, and still counts
             if sender == "by address":
                 worker = await web.get_actor(WORKER)
             elif sender == "by the mailbox":
-                box = RedisMailbox(web.topics.broker, "inbox", 2, overflow=overflow)
+                box = RedisMailbox(system_of(web).topics.broker, "inbox", 2, overflow=overflow)
                 worker = await web.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             rejected: list[int] = []
             for number in (1, 2, 3):
@@ -184,7 +184,7 @@ def test_no_message_overtakes_one_that_waits_for_room(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
             log: list[Any] = []
-            box = RedisMailbox(shop.topics.broker, "inbox", 2)
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2)
             worker = await shop.spawn(lambda: Worker(log, 0.03), "worker", mailbox=box)
             for number in range(10):
                 worker.tell_nowait(number)
@@ -216,7 +216,7 @@ def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(ru
     async def scenario(connect: Connect) -> Any:
         log: list[Any] = []
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
             asks = [worker.ask_nowait(number) for number in (1, 2)]
             await asyncio.sleep(1)
@@ -231,7 +231,7 @@ def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(ru
 def test_an_ask_whose_message_is_dropped_ends(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox", 1, overflow="drop_oldest")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 1, overflow="drop_oldest")
             worker = await shop.spawn(lambda: Worker([], 10), mailbox=box)
             await worker.tell(0)
             await asyncio.sleep(1)
@@ -271,7 +271,9 @@ def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         read.clear()
         async with ActorSystem("shop", broker=connect()) as shop:
-            reader = await shop.spawn(Reader, mailbox=RedisMailbox(shop.topics.broker, "inbox"))
+            reader = await shop.spawn(
+                Reader, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox")
+            )
             options = SendOptions(id="order-1", correlation_id="c", headers={"topic": "inbox"})
             await reader.tell(1, options=options)
             await asyncio.sleep(1)
@@ -306,7 +308,9 @@ def test_to_wait_for_room_in_the_own_mailbox_is_a_deadlock(run: Run, maxlen: int
 
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
-            echo = await shop.spawn(Echo, mailbox=RedisMailbox(shop.topics.broker, "inbox", maxlen))
+            echo = await shop.spawn(
+                Echo, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox", maxlen)
+            )
             asks = [echo.ask_nowait(number) for number in range(4)]
             return (await asyncio.gather(*asks, return_exceptions=True))[-1]
 
@@ -322,7 +326,11 @@ def test_a_tell_whose_sender_stops_waiting_for_room_is_withdrawn(run: Run, kind:
             ActorSystem("web", broker=connect()) as web,
         ):
             log: list[Any] = []
-            box = RedisMailbox(shop.topics.broker, "a", 2) if kind == "redis" else MemoryMailbox(1)
+            box = (
+                RedisMailbox(system_of(shop).topics.broker, "a", 2)
+                if kind == "redis"
+                else MemoryMailbox(1)
+            )
             await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             worker = await web.get_actor(WORKER)
             for number in (0, 1):
@@ -343,7 +351,7 @@ def test_a_virtual_actor_is_refused(run: Run) -> None:
 
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             with pytest.raises(ValueError, match="all ids would share its messages"):
                 await VirtualActorRegistry(shop).tell(Cart, "ada", 1, mailbox=box)
 
@@ -358,7 +366,9 @@ def test_stashing_is_refused(run: Run) -> None:
 
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            ref = await shop.spawn(Stasher, mailbox=RedisMailbox(shop.topics.broker, "inbox"))
+            ref = await shop.spawn(
+                Stasher, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox")
+            )
             with pytest.raises(RuntimeError, match="keep the message in the actor's state"):
                 await ref.ask(1)
 
@@ -388,7 +398,7 @@ def test_repeats_are_left_out_by_their_ids(run: Run) -> None:
             for _ in range(3):
                 ledger = await bank.spawn(
                     Ledger,
-                    mailbox=RedisMailbox(bank.topics.broker, "ledger"),
+                    mailbox=RedisMailbox(system_of(bank).topics.broker, "ledger"),
                     middlewares=[SkipRepeats(handled.__contains__)],
                 )
                 await ledger.tell(len(handled))
@@ -403,7 +413,7 @@ def test_repeats_are_left_out_by_their_ids(run: Run) -> None:
 def test_what_cannot_travel_is_refused_at_the_sender(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(shop.topics.broker, "inbox")
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker([]), "worker", mailbox=box)
             with pytest.raises(Unencodable):
                 await worker.tell(print)  # type: ignore[arg-type] # pyright: ignore[reportArgumentType]

@@ -212,7 +212,9 @@ def test_messages_wait_while_the_server_is_gone(server: RedisServer, kind: str) 
             ActorSystem("workers", broker=RedisBroker(time)) as workers,
             ActorSystem("web", broker=RedisBroker(time)) as web,
         ):
-            box = RedisMailbox(workers.topics.broker, "box") if kind == "mailbox" else None
+            box = (
+                RedisMailbox(system_of(workers).topics.broker, "box") if kind == "mailbox" else None
+            )
             ref = await workers.spawn(Worker, "worker", mailbox=box)
             target = ref if kind == "mailbox" else WORKER
             assert await web.ask(WORKER, 1) == 1

@@ -884,7 +884,7 @@ def test_memory_returns_when_the_actors_have_stopped(world: World) -> None:
         await asyncio.sleep(30)
         inside: Any = vars(registry)["_activations"]
         held: dict[str, Any] = {name: getattr(inside, name) for name in ("active", "callbacks")}
-        held |= vars(system)
+        held |= vars(system_of(system))
         kinds = (dict, list, set)
         names = [name for name in held if isinstance(held[name], kinds)]
         sizes = {name: len(held[name]) for name in names}

@@ -140,24 +140,23 @@ def no_timer_is_left(play: Play) -> None:
 
 def nothing_is_left(play: Play) -> None:
     """Cells, runs, timers, mail, drivers: all gone when the system is shut down."""
-    system, world = play.system, play.world
+    system: Any = system_of(play.system)
+    world = play.world
 
     def empty(what: Any, name: str) -> None:
         play.ledger.demand(not what, f"no {name} left", what)
 
-    empty(system_of(system).cells, "cells")
-    empty(system_of(system).runs, "runs")
-    empty(system_of(system).timers._handles, "timers of actors")
-    empty(system_of(system).timers.owned, "owners of timers")
-    empty(system_of(system).ready, "turns")
-    empty([box for box in system_of(system).mailboxes if box], "mail in mailboxes to use again")
+    empty(system.cells, "cells")
+    empty(system.runs, "runs")
+    empty(system.timers._handles, "timers of actors")
+    empty(system.timers.owned, "owners of timers")
+    empty(system.ready, "turns")
+    empty([box for box in system.mailboxes if box], "mail in mailboxes to use again")
     empty([t for t in world.timers.heap if not t.cancelled], "timers of the world")
     empty([e for line in world.under_way._lines.values() for e in line], "mail under way")
     empty(world.under_way._unstashed, "mail put back")
     empty(list(play.left_in_coordination()), "waiters in queues")
-    play.ledger.demand(
-        len(system_of(system).pool) == play.depth, "every driver comes back", system_of(system).pool
-    )
+    play.ledger.demand(len(system.pool) == play.depth, "every driver comes back", system.pool)
     for cell in play.cells:
         cell_is_empty(play, cell)
     for queue in play.queues:

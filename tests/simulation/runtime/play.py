@@ -84,7 +84,7 @@ class Play:
                 self.queues.append(cell.queue)
             return cell
 
-        system_of(self.system).create = recorded
+        system_of(self.system).create = recorded  # type: ignore[method-assign]
         sim.always(self.ledger.check, name="the ledger")
         if seed % 5 == 4:
             # Then all messages travel in letters, of all actors.

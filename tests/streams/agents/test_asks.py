@@ -422,7 +422,7 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 await add.send(value=Add(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
                 envelope = Envelope(Add(a, 1), reply_to="no topic")
-                await app.connected().system.publish(add.topic.parts[0], envelope)
+                await app.connected().system.public.publish(add.topic.parts[0], envelope)
             result = await add.ask(Add(1, 1))
             await asyncio.sleep(2)
             return result, [str(letter) for letter in app.connected().system.dead_letters]
