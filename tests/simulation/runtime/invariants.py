@@ -134,7 +134,8 @@ def no_timer_is_left(play: Play) -> None:
     gone = {"/faults"} | {cell.ref.path for cell in play.crashed}
     left = [t for t in play.world.timers.heap if not t.cancelled and t.source not in gone]
     play.ledger.demand(not left, "no timers left", [(t.what, t.source) for t in left])
-    play.ledger.demand(not system_of(play.system).timers._handles, "no timers of actors left")
+    system: Any = system_of(play.system)
+    play.ledger.demand(not system.timers._handles, "no timers of actors left")
     play.ledger.check()
 
 

@@ -96,7 +96,8 @@ class Play:
 
     def left_in_coordination(self) -> Iterator[Any]:
         """List the fibers that still wait at queues and the like."""
-        for rules in system_of(self.system).coordination._rules.values():
+        system: Any = system_of(self.system)
+        for rules in system.coordination._rules.values():
             for line in rules.lines():
                 yield from line
 

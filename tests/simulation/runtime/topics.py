@@ -426,7 +426,8 @@ async def _strikes(
         await ref.stop(play.random.choice(modes))
     else:
         cell = system_of(play.system).find(ref)
-        for subscription, member in list(system_of(play.system).topics._consumers):
+        topics: Any = system_of(play.system).topics
+        for subscription, member in list(topics._consumers):
             if member is cell:
                 await play.system.run_free(free_unsubscribe(subscription, ref))
                 if play.chance(0.5):
