@@ -133,7 +133,7 @@ def test_tables_equal_a_recount_of_all_events(
     async def body(system: ActorSystem) -> Any:
         processes = [Process(), Process()]
         for process in processes:
-            await process.tables.restore(system)
+            await process.tables.restore(system_of(system))
         following = [0, 0]  # the next event of each partition
         rest = [(part, "handle", 0) for part in (0, 1) for _ in range(200)]
         for part, what, number in [*happenings, *rest]:
@@ -144,13 +144,13 @@ def test_tables_equal_a_recount_of_all_events(
                 if number % 2:
                     processes[0].tables.close()
                     processes[0] = Process()
-                    await processes[0].tables.restore(system)
+                    await processes[0].tables.restore(system_of(system))
             elif offset < len(history[part]):
                 event, name = history[part][offset], f"events/{part}/{offset}"
                 await processes[0].handle(event, name, fails=what == "fail")
                 following[part] += what == "handle"
         restored = Process()
-        await restored.tables.restore(system)
+        await restored.tables.restore(system_of(system))
         letters = {letter.message for letter in system.dead_letters}
         return [process.values() for process in (*processes, restored)], letters
 
@@ -165,7 +165,7 @@ def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
         process = Process()
         with pytest.raises(RuntimeError, match="'sums' has no values before its app has started"):
             len(process.sums)
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         with pytest.raises(RuntimeError, match="'sums': only an agent that handles an event"):
             process.sums["a"] = 1
         await process.handle(Event("a", 0))
@@ -179,7 +179,7 @@ def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
 def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         process = Process()
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         await process.handle(Event("a", 0, 5))
         changes = Changes(Event("a", 0), EPOCH, concurrency=3)
         assert (process.sums["a"], process.lists["a"], process.lists["b"]) == (5, [5], [])
@@ -199,7 +199,7 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
 def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         process = Process()
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         await process.handle(Event("a", 0), "events/0/0")
         with pytest.raises(ValueError, match=r"partitions 0 and 1 change the key 'a'.*group_by"):
             await process.handle(Event("a", 0), "events/1/0")
@@ -210,7 +210,7 @@ def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
 def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         process, broker = Process(), system_of(system).topics.broker
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
         changes = Changes(Event("a", 0), EPOCH)
@@ -327,7 +327,7 @@ def test_the_values_in_windows_may_change_in_place(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("x", default=list[int], windows=hopping(2, 1, time="time"))
-        await tables.restore(system)
+        await tables.restore(system_of(system))
         for number in (1, 2):
             changes = Changes(Event("a", 1), EPOCH)
             for values in table["a"].values():
@@ -342,7 +342,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("x", default=list[int], windows=tumbling(10, time="time"))
-        await tables.restore(system)
+        await tables.restore(system_of(system))
         for time in (0, 10, 20, 5):
             changes = Changes(Event("a", time), EPOCH)
             for values in table["a"].values():
@@ -361,7 +361,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
 def test_the_keys_of_a_table_have_no_expired_windows(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         for event in (Event("old", 0), Event("new", 100)):
             await process.handle(event)
         return list(process.windowed), len(process.windowed), "old" in process.windowed
@@ -373,7 +373,7 @@ def test_windows_of_the_time_of_day_expire_without_events() -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60))
-        await tables.restore(system)
+        await tables.restore(system_of(system))
         changes = Changes(Event("a", 0), system_of(system).world.now())
         table["a"] += 1
         save(changes)
@@ -389,11 +389,11 @@ def test_windows_expire_after_a_recovery(world: World) -> None:
 
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         for number in range(100):
             await process.handle(Event(f"key {number}", 0))
         restored = Process()
-        await restored.tables.restore(system)
+        await restored.tables.restore(system_of(system))
         assert len(restored.windowed) == 100
         await restored.handle(Event("new", 100))
         return list(
@@ -409,7 +409,7 @@ def test_no_window_expires_before_its_end(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60, time="time"))
-        await tables.restore(system)
+        await tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 59), Event("a", 1)):
             changes = Changes(event, EPOCH)
             table[event.key] += 1
@@ -449,7 +449,7 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
             define("x", default=0)
         with pytest.raises(TypeError, match="'x': default must be a function"):
             define("x", windows=tumbling(60))
-        await process.tables.restore(system)
+        await process.tables.restore(system_of(system))
         with pytest.raises(RuntimeError, match="'x': tables are read when the app starts"):
             define("x")
         changes = Changes(Event("a", 0), EPOCH)

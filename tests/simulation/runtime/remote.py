@@ -20,6 +20,7 @@ from effactor.errors import ActorStopped, MailboxFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
 from effactor.mailboxes import MemoryMailbox
 from effactor_interpreters.remote.actors import RemoteActors
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -164,7 +165,7 @@ async def asks_between_processes(play: Play) -> None:
     """Each message arrives at most once and in order, and every ask ends."""
     shop = Addressed(play)
     web, _ = await shop.connect("web"), await shop.start()
-    clerk = RemoteActors.of(web.broker).cell(web.system, "redis://localhost/shop/clerk")
+    clerk = RemoteActors.of(web.broker).cell(system_of(web.system), "redis://localhost/shop/clerk")
     shop.is_calm = False
     for name in "ab":
         shop.send(name, clerk.ref, ("ask", "ask", "ask_stream", "tell", "tell_nowait"))

@@ -231,8 +231,9 @@ class Office:
         self.play = play
         self.stays = stays
         self.record = Record(play)
-        self.broker = system_of(play.system).topics.broker = Watched(self.record, loses=loses)
-        self.broker.attach(system_of(play.system).topics)
+        topics: Any = system_of(play.system).topics
+        self.broker = topics.broker = Watched(self.record, loses=loses)
+        self.broker.attach(topics)
         self.notes = topic(
             "notes", Note, key=lambda note: note.key, partitions=play.random.randint(1, 3)
         )
