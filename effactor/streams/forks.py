@@ -10,7 +10,7 @@ from typing_extensions import override
 from effactor.programs.concurrency.parallel import gather
 from effactor.programs.do import Do, program
 from effactor.programs.exits import Died, FailedWith, Succeeded
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.program import Fail, Program
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ class Forks:
 
 
 @final
-class StartFork(Operation[None]):
+class StartFork(InternalOperation[None]):
     """Start a background program of a stream."""
 
     __slots__ = ("forks", "key", "pulls", "source")
@@ -110,7 +110,7 @@ class StartFork(Operation[None]):
 
 
 @final
-class AwaitFork(Operation[None]):
+class AwaitFork(InternalOperation[None]):
     """Wait until one of the background programs of a stream has ended."""
 
     __slots__ = ("forks",)

@@ -19,7 +19,7 @@ from typing_extensions import TypeVar, override
 from effactor.arguments import number
 from effactor.programs.do import Do, program
 from effactor.programs.operations.environment import free_now, free_sleep
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.streams.concurrent import Merge
 from effactor.streams.forks import Forks
 from effactor.streams.stream import Running, Stream
@@ -123,7 +123,7 @@ class Pairs:
 
 
 @final
-class Late(Operation[None]):
+class Late(InternalOperation[None]):
     """Turn an item that is too late for a join into a dead letter."""
 
     __slots__ = ("item", "time")

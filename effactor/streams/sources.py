@@ -11,7 +11,7 @@ from typing_extensions import TypeVar, override
 
 from effactor.arguments import count, number
 from effactor.programs.do import Do, program
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.operations.streams import CREDITS, free_ask_stream
 from effactor.programs.program import Program, Pure
 from effactor.streams.concurrent import Throttle
@@ -164,7 +164,7 @@ class Source(Stream[A]):
 
 
 @final
-class Open(Operation[Opened]):
+class Open(InternalOperation[Opened]):
     """Begin to take the items of a source."""
 
     __slots__ = ("source",)
@@ -179,7 +179,7 @@ class Open(Operation[Opened]):
 
 
 @final
-class Wait(Operation[Any]):
+class Wait(InternalOperation[Any]):
     """Call a function of what is opened, and wait for its result."""
 
     __slots__ = ("function", "stream")

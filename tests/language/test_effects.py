@@ -151,10 +151,16 @@ def untyped(function: Any, *args: Any) -> Any:
             lambda: untyped(handle, on(Sql)(rows), rows),
             "handle: entry 2 must be on(Effect)(function), got <function rows",
         ),
-        (lambda: untyped(handle, 3), "handle: effect must be a subclass of Effect, got 3"),
+        (
+            lambda: untyped(handle, 3),
+            "handle: effect must be a subclass of Effect or Operation, got 3",
+        ),
         (
             lambda: untyped(on, Sql("x")),
-            "on: effect must be a subclass of Effect, got Sql(query='x') (use its class)",
+            (
+                "on: effect must be a subclass of Effect or Operation, got Sql(query='x') "
+                "(use its class)"
+            ),
         ),
         (lambda: untyped(on(Sql), 3), "on: function must take a Sql and return its result, got 3"),
         (

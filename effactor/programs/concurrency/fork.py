@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Generic, Never, final
 
 from typing_extensions import override
 
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.program import A_co, E_co, F_co, Program
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ class Fork(Program[A_co, E_co, F_co]):
 
 
 @final
-class JoinFiber(Operation[A_co, E_co]):
+class JoinFiber(InternalOperation[A_co, E_co]):
     """Wait for a fork and return its result."""
 
     __slots__ = ("fiber",)
@@ -94,7 +94,7 @@ class JoinFiber(Operation[A_co, E_co]):
 
 
 @final
-class WaitFiber(Operation[A_co]):
+class WaitFiber(InternalOperation[A_co]):
     """Wait for a fork and return its exit."""
 
     __slots__ = ("fiber",)
@@ -109,7 +109,7 @@ class WaitFiber(Operation[A_co]):
 
 
 @final
-class InterruptFiber(Operation[A_co]):
+class InterruptFiber(InternalOperation[A_co]):
     """Interrupt a fork and return its exit."""
 
     __slots__ = ("fiber",)

@@ -14,7 +14,7 @@ from typing_extensions import TypeVar, override
 
 from effactor.arguments import count
 from effactor.programs import structure
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.program import A_co, E_co, F_co, Program
 from effactor.traces.quoting import quoted
 
@@ -126,7 +126,7 @@ class AtLeast(Program[A_co, E_co, F_co]):
 
 
 @final
-class Forever(Operation[Never]):
+class Forever(InternalOperation[Never]):
     """Wait without an end."""
 
     __slots__ = ()

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Never, final, overload
 from typing_extensions import TypeVar, override
 
 from effactor.programs import structure
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.program import A_co, Composite, E_co, F_co, FlatMap, Program, Pure
 
 if TYPE_CHECKING:
@@ -130,7 +130,7 @@ class Releasing(structure.FunctionValue):
 
 
 @final
-class Finalize(Operation[A_co]):
+class Finalize(InternalOperation[A_co]):
     """Register *finalizer* to run when the scope ends, and return *value*."""
 
     __slots__ = ("finalizer", "value")

@@ -6,13 +6,15 @@ list of strings. The third type parameter of `Program` lists the effects that st
 
 from __future__ import annotations
 
-from typing import Any, Generic, Never, Protocol, Self
+from typing import Any, Generic, Never, Protocol, Self, overload
 
 from typing_extensions import TypeVar
 
+from effactor.programs.operations.operation import Operation
 from effactor.programs.program import Program
 from effactor.traces.quoting import quoted
 
+E = TypeVar("E")
 F = TypeVar("F")
 F_co = TypeVar("F_co", covariant=True)
 R = TypeVar("R")
@@ -68,20 +70,29 @@ class Perform(Program[R_co, Never, F_co]):
         self.effect: Any = effect
 
 
-def perform(effect: Performable[F, R]) -> Program[R, Never, F]:
-    """Perform one of your own effects.
+@overload
+def perform(effect: Operation[R, E]) -> Program[R, E]: ...  # type: ignore[overload-overlap]  # pyright: ignore[reportOverlappingOverload]
+@overload
+def perform(effect: Performable[F, R]) -> Program[R, Never, F]: ...
+def perform(effect: object) -> Program[Any, Any, Any]:
+    """Perform one of your own effects, or an operation.
 
     Args:
-        effect: An instance of a subclass of `Effect`.
+        effect: An instance of a subclass of `Effect`; or an operation, such as an `Ask`.
 
     Returns:
-        A program that returns the result of the effect's handler.
+        A program that returns the result of the effect's handler. An operation is a program
+        already, and is returned as it is.
 
     Raises:
-        TypeError: If *effect* is no `Effect`.
+        TypeError: If *effect* is neither an `Effect` nor an `Operation`.
     """
     if not isinstance(effect, Effect):
+        if isinstance(effect, Operation):
+            return effect  # pyright: ignore[reportUnknownVariableType]
         hint = " (create an instance of it)" if isinstance(effect, type) else ""
-        msg = f"perform: effect must be an instance of an Effect, got {quoted(effect)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(
+            "perform: effect must be an instance of an Effect or Operation, got "
+            f"{quoted(effect)}{hint}"
+        )
     return Perform(effect)

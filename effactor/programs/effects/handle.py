@@ -177,12 +177,16 @@ def handle(*entries: Any) -> Any:
     handler's program performs effects, only outer handlers handle them, not handlers of the same
     level. So a handler can pass on an effect with `perform(effect)`.
 
+    `handle(Ask)(function)(program)` does the same for a built-in operation, and `handle(Operation)`
+    for every operation. An operation is a program, so the function can return it, or a program that
+    contains it. The outer handlers then get the operation, and at last the interpreter.
+
     With six or more handlers, mypy may miss an unhandled effect. To avoid this, use groups, which
     are also one level: `handle(handle(a, b, c), handle(d, e, f))`.
 
     Args:
-        entries: A subclass of `Effect`, which includes its own subclasses; or handlers from
-            `on(Effect)(function)` or `provide(service)`.
+        entries: A subclass of `Effect` or `Operation`, which includes its own subclasses; or
+            handlers from `on(Effect)(function)` or `provide(service)`.
 
     Returns:
         For a class, a function that takes the handler function and returns a handler. For several

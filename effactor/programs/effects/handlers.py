@@ -9,6 +9,7 @@ from typing_extensions import TypeIs, TypeVar
 
 from effactor.programs import structure
 from effactor.programs.effects.effect import Effect
+from effactor.programs.operations.operation import Operation
 from effactor.programs.program import Handle, Program
 from effactor.traces.quoting import quoted
 
@@ -151,6 +152,12 @@ def _answering(where: str, effect: type[Any], function: Any) -> Callable[[Any], 
             f"function: write lambda effect: free_call({own}, effect)"
         )
         raise TypeError(msg)
+    if issubclass(effect, Operation) and inspect.isgeneratorfunction(function):
+        own = structure.function_name(function)
+        raise TypeError(
+            f"{where}: the function for {name} must return a result or a Program, got the "
+            f"generator function {own}: decorate it with @program"
+        )
     answering: Callable[[Any], Any] = function
     return answering
 
@@ -165,9 +172,9 @@ def is_unfinished(value: object) -> TypeIs[Handler[Any, Any]]:
     return isinstance(value, Handler)
 
 
-def is_effect_class(value: object) -> TypeIs[type[Effect[Any]]]:
-    """Return whether *value* is a class of effects."""
-    return isinstance(value, type) and issubclass(value, Effect)
+def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, Any]]]:
+    """Return whether *value* is a class of effects or operations."""
+    return isinstance(value, type) and issubclass(value, (Effect, Operation))
 
 
 def effect_class(where: str, effect: Any) -> type[Any]:
@@ -184,9 +191,12 @@ def effect_class(where: str, effect: Any) -> type[Any]:
         TypeError: If the check fails.
     """
     if not is_effect_class(effect):
-        hint = " (use its class)" if isinstance(effect, Effect) else ""
-        msg = f"{where}: effect must be a subclass of Effect, got {quoted(effect)}{hint}"
-        raise TypeError(msg)
+        hint = " (use a class, such as Ask for free_ask)" if inspect.isfunction(effect) else ""
+        if isinstance(effect, Effect | Operation):
+            hint = " (use its class)"
+        raise TypeError(
+            f"{where}: effect must be a subclass of Effect or Operation, got {quoted(effect)}{hint}"
+        )
     return effect
 
 
@@ -194,12 +204,13 @@ def on(effect: type[Answerable[F, R]]) -> Handler[F, R]:
     """Create a handler for `handle`, as in `handle(on(Sql)(f), ...)(program)`.
 
     Args:
-        effect: A subclass of `Effect`. The handler also handles its subclasses.
+        effect: A subclass of `Effect`, or a class of operations such as `Ask`. The handler also
+            handles its subclasses.
 
     Returns:
         A function that takes the handler function and returns the handler.
 
     Raises:
-        TypeError: If *effect* is not a class of effects.
+        TypeError: If *effect* is not a class of effects or operations.
     """
     return Handler("on", effect_class("on", effect))

@@ -20,10 +20,12 @@ from effactor.programs.operations.lifecycle import (
 )
 from effactor.programs.operations.operation import Operation
 from effactor.programs.operations.sending import Ask, AskEphemeral, Tell
+from effactor.programs.operations.streams import AskStream
 
 __all__ = [
     "Ask",
     "AskEphemeral",
+    "AskStream",
     "Call",
     "Join",
     "Log",

@@ -8,14 +8,15 @@ from typing_extensions import ParamSpec, TypeVar, override
 
 from effactor.arguments import number
 from effactor.programs import structure
-from effactor.programs.operations.operation import Operation
-from effactor.programs.program import A_co, Program
+from effactor.programs.operations.operation import Operation, R_co
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from datetime import datetime
     from uuid import UUID
+
+    from effactor.programs.program import Program
 
 
 A = TypeVar("A")
@@ -26,7 +27,13 @@ LogLevel = Literal["debug", "info", "warning", "error", "critical"]
 
 @final
 class Sleep(Operation[None]):
-    """Wait for some time."""
+    """Wait for some time.
+
+    `free_sleep` creates it.
+
+    Attributes:
+        seconds: The duration.
+    """
 
     __slots__ = ("seconds",)
 
@@ -40,8 +47,11 @@ class Sleep(Operation[None]):
 
 
 @final
-class Now(Operation[A_co]):
-    """Return the current time."""
+class Now(Operation[R_co]):
+    """Return the current time.
+
+    `free_now` creates it.
+    """
 
     __slots__ = ()
 
@@ -51,8 +61,11 @@ class Now(Operation[A_co]):
 
 
 @final
-class Random(Operation[A_co]):
-    """Return a random number."""
+class Random(Operation[R_co]):
+    """Return a random number.
+
+    `free_random` creates it.
+    """
 
     __slots__ = ()
 
@@ -62,8 +75,11 @@ class Random(Operation[A_co]):
 
 
 @final
-class Uuid(Operation[A_co]):
-    """Return a random UUID."""
+class Uuid(Operation[R_co]):
+    """Return a random UUID.
+
+    `free_uuid` creates it.
+    """
 
     __slots__ = ()
 
@@ -74,7 +90,15 @@ class Uuid(Operation[A_co]):
 
 @final
 class Log(Operation[None]):
-    """Write to the log."""
+    """Write to the log.
+
+    `free_log` creates it.
+
+    Attributes:
+        level: The level, such as `"info"`.
+        text: The message.
+        fields: Additional data, by name.
+    """
 
     __slots__ = ("fields", "level", "text")
 
@@ -91,8 +115,16 @@ class Log(Operation[None]):
 
 
 @final
-class Call(Operation[A_co]):
-    """Call a function."""
+class Call(Operation[R_co]):
+    """Call a function.
+
+    `free_call` creates it.
+
+    Attributes:
+        function: The function.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+    """
 
     __slots__ = ("args", "function", "kwargs")
 

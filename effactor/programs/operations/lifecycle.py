@@ -10,8 +10,8 @@ from effactor.actors.remote_address import remote_address
 from effactor.actors.settings.spawn_options import DEFAULT, props
 from effactor.programs import structure
 from effactor.programs.operations.arguments import a_ref, check_spawn, check_stop_mode
-from effactor.programs.operations.operation import Operation
-from effactor.programs.program import A_co, E_co, Program
+from effactor.programs.operations.operation import Operation, R_co
+from effactor.programs.program import E_co, Program
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
@@ -30,7 +30,14 @@ structure.unsaid(DEFAULT)
 
 @final
 class Stop(Operation[None]):
-    """Stop an actor."""
+    """Stop an actor.
+
+    `free_stop` creates it.
+
+    Attributes:
+        ref: The actor.
+        mode: `"graceful"`, `"current"` or `"now"`.
+    """
 
     __slots__ = ("mode", "ref")
 
@@ -46,7 +53,13 @@ class Stop(Operation[None]):
 
 @final
 class Join(Operation[None]):
-    """Wait until an actor has stopped."""
+    """Wait until an actor has stopped.
+
+    `free_join` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
 
     __slots__ = ("ref",)
 
@@ -61,7 +74,13 @@ class Join(Operation[None]):
 
 @final
 class Watch(Operation[None]):
-    """Watch another actor."""
+    """Watch another actor.
+
+    `free_watch` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
 
     __slots__ = ("ref",)
 
@@ -76,7 +95,13 @@ class Watch(Operation[None]):
 
 @final
 class Unwatch(Operation[None]):
-    """Stop watching another actor."""
+    """Stop watching another actor.
+
+    `free_unwatch` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
 
     __slots__ = ("ref",)
 
@@ -90,8 +115,16 @@ class Unwatch(Operation[None]):
 
 
 @final
-class Spawn(Operation[A_co]):
-    """Start an actor and return its ref."""
+class Spawn(Operation[R_co]):
+    """Start an actor and return its ref.
+
+    `free_spawn` creates it.
+
+    Attributes:
+        actor: The actor class or factory.
+        name: The actor's name, or None for a generated name.
+        props: The other options of the actor.
+    """
 
     __slots__ = ("actor", "name", "props")
 
@@ -110,8 +143,14 @@ class Spawn(Operation[A_co]):
 
 
 @final
-class Lookup(Operation[A_co, E_co]):
-    """Find an actor by its path."""
+class Lookup(Operation[R_co, E_co]):
+    """Find an actor by its path.
+
+    `free_lookup` creates it.
+
+    Attributes:
+        path: The actor's path.
+    """
 
     __slots__ = ("path",)
 
@@ -125,8 +164,11 @@ class Lookup(Operation[A_co, E_co]):
 
 
 @final
-class Self(Operation[A_co]):
-    """Return the ref of the actor or run that executes the program."""
+class Self(Operation[R_co]):
+    """Return the ref of the actor or run that executes the program.
+
+    `free_self` creates it.
+    """
 
     __slots__ = ()
 

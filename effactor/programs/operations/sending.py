@@ -9,8 +9,8 @@ from typing_extensions import TypeVar, override
 from effactor.arguments import waiting_time
 from effactor.programs import structure
 from effactor.programs.operations.arguments import a_ref, check_options, is_callable
-from effactor.programs.operations.operation import Operation
-from effactor.programs.program import A_co, E_co, Program
+from effactor.programs.operations.operation import Operation, R_co
+from effactor.programs.program import E_co, Program
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
@@ -32,8 +32,17 @@ R = TypeVar("R")
 
 
 @final
-class Ask(Operation[A_co, E_co]):
-    """Send a message to an actor and return its reply."""
+class Ask(Operation[R_co, E_co]):
+    """Send a message to an actor and return its reply.
+
+    `free_ask` creates it for a ref.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
+        options: Headers, priority and the like, or None.
+    """
 
     # Not "timeout", which is a method of every program.
     __slots__ = ("message", "options", "ref", "time_limit")
@@ -57,8 +66,18 @@ class Ask(Operation[A_co, E_co]):
 
 
 @final
-class AskEphemeral(Operation[A_co, E_co]):
-    """Start an actor for one message, return its reply, and end when the actor has stopped."""
+class AskEphemeral(Operation[R_co, E_co]):
+    """Start an actor for one message, return its reply, and end when the actor has stopped.
+
+    `free_ask` creates it for an actor class. It is not an `Ask`, because it has no ref.
+
+    Attributes:
+        actor: The actor class or factory.
+        message: The message.
+        time_limit: Seconds to wait for the start and the reply. None uses the default timeout.
+        options: Headers, priority and the like, or None.
+        name: The actor's name, or None for a generated name.
+    """
 
     __slots__ = ("actor", "message", "name", "options", "time_limit")
 
@@ -84,7 +103,15 @@ class AskEphemeral(Operation[A_co, E_co]):
 
 @final
 class Tell(Operation[None]):
-    """Send a message to an actor."""
+    """Send a message to an actor.
+
+    `free_tell` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        options: Headers, priority and the like, or None.
+    """
 
     __slots__ = ("message", "options", "ref")
 

@@ -10,8 +10,8 @@ from typing_extensions import TypeVar, override
 from effactor.arguments import count, waiting_time
 from effactor.programs.do import Do, program
 from effactor.programs.operations.arguments import a_ref, check_options
-from effactor.programs.operations.operation import Operation
-from effactor.programs.program import A_co, E_co, Program
+from effactor.programs.operations.operation import Operation, R_co
+from effactor.programs.program import E_co, Program
 from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
@@ -34,8 +34,18 @@ CREDITS = 16
 
 
 @final
-class AskStream(Operation[A_co, E_co]):
-    """Send a message to an actor, and return the `Replies` of its handler."""
+class AskStream(Operation[R_co, E_co]):
+    """Send a message to an actor, and return the `Replies` of its handler.
+
+    `free_ask_stream` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for each item. None uses the system's default timeout.
+        credits: The maximum number of items that the handler produces in advance.
+        options: Headers, priority and the like, or None.
+    """
 
     __slots__ = ("credits", "message", "options", "ref", "time_limit")
 
@@ -60,7 +70,7 @@ class AskStream(Operation[A_co, E_co]):
 
 
 @final
-class NextReply(Operation[A_co, E_co]):
+class NextReply(Operation[R_co, E_co]):
     """Wait for the next item of a stream of replies."""
 
     __slots__ = ("replies",)

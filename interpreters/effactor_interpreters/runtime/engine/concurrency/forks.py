@@ -268,7 +268,7 @@ _SHOWN: Final = 3
 
 
 def _finalize(node: Finalize[Any], fiber: Fiber) -> Any:
-    fiber.its_scope().finalizers.append(AmongHandlers(node.finalizer, fiber.effects))
+    fiber.its_scope().finalizers.append(AmongHandlers(node.finalizer, fiber.effects, fiber.table))
     return node.value
 
 

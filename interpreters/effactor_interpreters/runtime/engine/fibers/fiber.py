@@ -153,7 +153,7 @@ class Fiber:
         self.lender: Fiber | None = None  # whose scope it uses instead of its own
         self.spawn_scope: Scope | None = None  # of the innermost `scoped`: stops actors
         self.deadline: Deadline | None = None  # when it must have ended
-        self.effects: Any = None  # handlers of the user's effects, linked: (table, next)
+        self.effects: Any = None  # handlers of effects and operations, linked: (table, next)
         self.instead: Any = None  # a program to evaluate in place of an operation
         self.frames: Frame = None  # what is left to do, while it does not run
         self.interrupted: bool = False
@@ -437,6 +437,7 @@ class Fiber:
                         break
                     else:
                         p, frames = enter(self, p, frames)
+                        get = self.table.get  # a handler of operations replaces the table
                         continue
                     # ---- return v to the frames
                     kind = SUCCESS

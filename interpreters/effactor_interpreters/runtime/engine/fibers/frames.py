@@ -39,6 +39,7 @@ from effactor.programs.program import (
     Refine,
 )
 from effactor.traces.quoting import quoted
+from effactor_interpreters.runtime.engine.effects import RewritingTable
 from effactor_interpreters.runtime.engine.fibers.notes import note, set_context
 from effactor_interpreters.runtime.engine.fibers.scopes import AmongHandlers, Scope
 from effactor_interpreters.runtime.engine.fibers.signals import (
@@ -107,11 +108,17 @@ def _named(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
 
 
 def _handle(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
+    for cls, _ in p.table:
+        if Operation in cls.__mro__ and type(fiber.table) is not RewritingTable:
+            # Never undone: outside of the handler, it finds none and asks the interpreter.
+            fiber.table = RewritingTable(fiber.table)
     outer, fiber.effects = fiber.effects, (p.table, fiber.effects)
     return p.source, (EFFECTS, outer, frames)
 
 
 def _among_handlers(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
+    if type(p.table) is RewritingTable:  # the handlers may be those of another fiber
+        fiber.table = p.table
     outer, fiber.effects = fiber.effects, p.effects
     return p.source, (EFFECTS, outer, frames)
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, final
 from typing_extensions import override
 
 from effactor.programs.control_flow.resources import Ensure
-from effactor.programs.operations.operation import Operation
+from effactor.programs.operations.operation import InternalOperation
 from effactor.programs.program import Composite, Program, Pure
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ class Scope:
 
 
 @final
-class EndForks(Operation[None]):
+class EndForks(InternalOperation[None]):
     """Interrupt what runs in a scope, and wait for its end. The engine's own operation."""
 
     __slots__ = ("scope",)
@@ -120,9 +120,10 @@ class AmongHandlers(Program[Any, Any, Any]):
     A finaliser runs when the scope ends: outside of `handle`, where it was written.
     """
 
-    __slots__ = ("effects", "source")
+    __slots__ = ("effects", "source", "table")
 
-    def __init__(self, source: Program[Any, Any, Any], effects: Any) -> None:
-        """Keep both."""
+    def __init__(self, source: Program[Any, Any, Any], effects: Any, table: Any) -> None:
+        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.effects: Any = effects
+        self.table: Any = table
