@@ -457,7 +457,7 @@ class Fiber:
                                         if self.instead is None:
                                             self.frames = frames
                                             return None
-                                        p, frames = self._take_instead(frames)
+                                        p, frames = self._take_instead(frames)  # pyright: ignore[reportGeneralTypeIssues]
                                         break
                             except StopIteration as stop:
                                 if payload.gi_frame is not None:
