@@ -39,6 +39,7 @@ from typing import TYPE_CHECKING
 
 import hanging
 import pytest
+from effort import scaled
 from hypothesis import settings
 from sessions import ENVIRONMENT, plugin_options
 from sybil import Document, Example, Sybil
@@ -52,13 +53,13 @@ if TYPE_CHECKING:
     from sybil.typing import Evaluator
 
 
-# The fixtures `world`, `redis_server`, `session` and `pytester`. Named here, because a second
-# conftest.py would be a second module of that name for mypy.
-pytest_plugins = ["worlds", "redis_servers", "plugin_sessions", "pytester"]
+# Shared fixtures, and the choice of the quick tests. Named here, because a second conftest.py
+# would be a second module of that name for mypy.
+pytest_plugins = ["worlds", "redis_servers", "plugin_sessions", "pytester", "tiers"]
 
 # A deadline reads the wall clock: on a busy machine it fails a test that is right. Each run draws
 # other examples, so few are enough.
-settings.register_profile("effactor", deadline=None, max_examples=50)
+settings.register_profile("effactor", deadline=None, max_examples=scaled(10))
 settings.load_profile("effactor")
 
 
@@ -72,15 +73,8 @@ def pytest_configure() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Leave the guides whose libraries only `make test-all` installs to that."""
-    for item in items:
-        if item.path.name in {"io.md", "aiostream.md", "fastapi.md", "migrate-from-pykka.md"}:
-            item.add_marker(pytest.mark.slow)
-
-
 def pytest_collection_finish() -> None:
-    """Spare the garbage collector what stays until the end: some 14,000 tests, and all modules."""
+    """Spare the garbage collector what stays until the end: thousands of tests, and all modules."""
     _ = gc.collect()
     gc.freeze()
 

@@ -1,6 +1,6 @@
 """A private redis-server for tests, and how it fits a virtual clock.
 
-The fixture `redis_server` is one of each session; the root conftest.py loads it.
+The root conftest.py loads the fixtures. `make test` leaves out the tests that use them.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from effactor_interpreters.brokers.redis.client import RedisClient, redis_client
 from effactor_interpreters.brokers.redis.script import SCRIPT
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
 
@@ -158,3 +158,18 @@ def redis_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RedisServ
     server = RedisServer(tmp_path_factory.mktemp("redis"))
     yield server
     server.stop()
+
+
+@pytest.fixture
+def start_redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[..., RedisServer]]:
+    """Start a server for this test alone, with options."""
+    servers: list[RedisServer] = []
+
+    def start(*options: str) -> RedisServer:
+        servers.append(RedisServer(tmp_path_factory.mktemp("redis"), *options))
+        return servers[-1]
+
+    yield start
+    for server in servers:
+        if server.is_up:
+            server.stop()

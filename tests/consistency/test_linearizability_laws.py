@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from effort import scaled
 from histories import (
     OBJECTS,
     explains,
@@ -32,7 +33,7 @@ def one_part(operation: object) -> None:
 # 7 models, 100 histories each.
 @pytest.mark.slow
 @each_object
-@settings(max_examples=100)
+@settings(max_examples=scaled(20))
 @given(data=st.data())
 def test_the_verdict_is_that_of_trying_all_orders(name: str, data: st.DataObject) -> None:
     model, operations = OBJECTS[name]
@@ -43,7 +44,7 @@ def test_the_verdict_is_that_of_trying_all_orders(name: str, data: st.DataObject
 
 
 @each_object
-@settings(max_examples=60)
+@settings(max_examples=scaled(12))
 @given(data=st.data())
 def test_what_a_correct_object_did_is_ok_and_the_order_shows_it(
     name: str, data: st.DataObject
@@ -59,7 +60,7 @@ def test_what_a_correct_object_did_is_ok_and_the_order_shows_it(
 
 
 @each_object
-@settings(max_examples=60)
+@settings(max_examples=scaled(12))
 @given(data=st.data())
 def test_one_false_answer_is_seen_exactly_if_no_order_explains_it(
     name: str, data: st.DataObject
@@ -75,7 +76,7 @@ def test_one_false_answer_is_seen_exactly_if_no_order_explains_it(
     assert report.ok == slowly_linearizable(history, model)
 
 
-@settings(max_examples=100)
+@settings(max_examples=scaled(20))
 @given(data=st.data())
 def test_the_parts_are_ok_exactly_if_the_whole_is(data: st.DataObject) -> None:
     model, operations = OBJECTS["map"]
@@ -90,7 +91,7 @@ def test_the_parts_are_ok_exactly_if_the_whole_is(data: st.DataObject) -> None:
 
 @pytest.mark.slow
 @each_object
-@settings(max_examples=60)
+@settings(max_examples=scaled(12))
 @given(data=st.data())
 def test_what_ended_before_the_operation_that_cannot_be_placed_is_linearizable(
     name: str, data: st.DataObject
@@ -120,7 +121,7 @@ def test_what_ended_before_the_operation_that_cannot_be_placed_is_linearizable(
 
 
 @each_object
-@settings(max_examples=40)
+@settings(max_examples=scaled(8))
 @given(data=st.data())
 def test_declaring_what_only_reads_changes_no_verdict(name: str, data: st.DataObject) -> None:
     model, operations = OBJECTS[name]

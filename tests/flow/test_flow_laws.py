@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from flows import (
     DAY,
     AnyFlow,
@@ -72,7 +73,7 @@ def test_all_worlds_agree_about_a_flow(flow: AnyFlow, value: Any) -> None:
     assert live == outcome(QUEUED, flow, value)
 
 
-@settings(max_examples=30)
+@settings(max_examples=scaled(6))
 @given(flows())
 def test_no_order_of_events_changes_how_a_flow_ends(flow: AnyFlow) -> None:
     expected = outcome(LIVE, flow, 0)
@@ -198,7 +199,7 @@ LAWS: dict[str, Callable[[AnyFlow, AnyFlow, AnyFlow], Law]] = {
 
 
 @pytest.mark.parametrize("law", LAWS)
-@settings(max_examples=20)
+@settings(max_examples=scaled(5))
 @given(flows(), flows(), flows(), st.booleans())
 def test_law(law: str, a: Flow[Any, Any], b: AnyFlow, c: AnyFlow, simulated: bool) -> None:
     left, right = LAWS[law](a, b, c)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from flows import AnyFlow, flows, told
 from hypothesis import given, settings
 from workers import Job, log
@@ -60,7 +61,7 @@ def unfollowed(world: World, flow: AnyFlow, value: Any) -> str:
 
 @pytest.mark.slow
 @in_one_of_each
-@settings(max_examples=100)
+@settings(max_examples=scaled(20))
 @given(flow=flows())
 def test_each_task_of_a_followed_flow_has_one_start_and_one_end_w32(
     world: World, flow: AnyFlow

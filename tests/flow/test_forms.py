@@ -11,6 +11,7 @@ import flows as known
 import jsonschema
 import pytest
 import yaml
+from effort import scaled
 from flows import Chunks, F, G, Slow, both, f, flows, g, is_even, step, told
 from hypothesis import given
 
@@ -73,7 +74,7 @@ def recovering(n: int) -> Flow[Any, Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("make", [chained, nested, recovering])
 def test_deep_flows_are_written_and_read(make: Any) -> None:
-    flow = make(10_000)
+    flow = make(scaled(2_000))
     written = to_json(flow, NAMES)
     assert from_json(written, NAMES) == flow
 

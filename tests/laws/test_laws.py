@@ -1,16 +1,12 @@
-"""Every law of programs holds for every interpreter that ships.
-
-`EFFACTOR_LAW_EXAMPLES=10000 pytest tests/laws/test_laws.py` is the long run: it checks each
-law so many times instead of a number for each interpreter that suits a quick one.
-"""
+"""Every law of programs holds for every interpreter that ships."""
 
 from __future__ import annotations
 
-import os
 from typing import TYPE_CHECKING, Any
 
 import pytest
 from by_hand import stepping, virtual
+from effort import scaled
 from hypothesis import strategies as st
 from law_suite.interpreter import Interpreter
 from law_suite.law import Law
@@ -63,10 +59,10 @@ operations: st.SearchStrategy[Program[Any, Any]] = st.sampled_from(
 
 # Each with the examples of a quick run: more of those that are quick.
 INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
-    "virtual": (program_laws(virtual, waits=False), 30),
-    "stepping": (program_laws(stepping), 15),
+    "virtual": (program_laws(virtual, waits=False), 6),
+    "stepping": (program_laws(stepping), 4),
     # Their programs ask no actors, so the other worlds would do the same.
-    **{each.name: (program_laws(within(each), operations=operations), 5) for each in ONE_OF_EACH},
+    **{each.name: (program_laws(within(each), operations=operations), 3) for each in ONE_OF_EACH},
 }
 
 
@@ -80,4 +76,4 @@ INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
 )
 def test_every_law_holds(interpreter: str, law: Law) -> None:
     _, quick = INTERPRETERS[interpreter]
-    law(int(os.environ.get("EFFACTOR_LAW_EXAMPLES", quick)))
+    law(scaled(quick))

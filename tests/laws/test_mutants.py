@@ -16,8 +16,6 @@ from typing import TypeAlias, cast
 import pytest
 from typing_extensions import override
 
-pytestmark = pytest.mark.slow
-
 HERE = Path(__file__).parent
 ENGINE = "effactor_interpreters.runtime.engine."
 
@@ -312,6 +310,7 @@ def test_the_laws_hold_without_a_mutation(noticed: Noticed) -> None:
     assert noticed[None][0] is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS, ids=str)
 def test_a_law_breaks_if(mutant: Mutant, noticed: Noticed) -> None:
     law, errors = noticed[mutant]

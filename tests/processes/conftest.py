@@ -17,12 +17,13 @@ Connect: TypeAlias = Callable[[], RedisBroker]
 Run: TypeAlias = Callable[[Callable[[Connect], Coroutine[Any, Any, Any]]], Any]
 
 
-def _over_model(_: RedisServer) -> Connect:
+def _over_model(_: pytest.FixtureRequest) -> Connect:
     model = RedisModel()
     return lambda: RedisBroker(model)
 
 
-def _over_server(server: RedisServer) -> Connect:
+def _over_server(request: pytest.FixtureRequest) -> Connect:
+    server: RedisServer = request.getfixturevalue("redis_server")
     time, prefix = VirtualTime(server), new_prefix()
     return lambda: RedisBroker(time, prefix=prefix)
 
@@ -31,16 +32,20 @@ LIVE, SIMULATED = ONE_OF_EACH
 
 
 @pytest.fixture(
-    params=[(LIVE, _over_server), (LIVE, _over_model), (SIMULATED, _over_model)],
+    params=[
+        pytest.param((LIVE, _over_server), marks=pytest.mark.slow),
+        (LIVE, _over_model),
+        (SIMULATED, _over_model),
+    ],
     ids=["live-redis", "live-model", "simulated-model"],
 )
-def run(request: pytest.FixtureRequest, redis_server: RedisServer) -> Run:
+def run(request: pytest.FixtureRequest) -> Run:
     """Run a scenario that gets a function, which returns a broker for one more process."""
     world: World = request.param[0]
 
     def over_a_server(scenario: Callable[[Connect], Coroutine[Any, Any, Any]]) -> Any:
         async def body(_: ActorSystem) -> Any:
-            return await scenario(request.param[1](redis_server))
+            return await scenario(request.param[1](request))
 
         return world.run(body)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -215,9 +215,9 @@ def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -
 
 
 def test_an_ask_whose_reply_a_full_server_refuses_is_lost(
-    tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
+    start_redis: Callable[..., RedisServer], caplog: pytest.LogCaptureFixture
 ) -> None:
-    server = RedisServer(tmp_path_factory.mktemp("redis"))
+    server = start_redis()
 
     async def main() -> None:
         time = VirtualTime(server)

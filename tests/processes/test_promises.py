@@ -31,18 +31,15 @@ from effactor.topics import Subscription
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
+    from collections.abc import Callable, Generator, Iterator
 
 WORKER = ActorRef[int].at("redis://localhost/workers/worker")
 
 
 @pytest.fixture
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RedisServer]:
+def server(start_redis: Callable[..., RedisServer]) -> RedisServer:
     """A server that may be stopped. It keeps its data."""
-    server = RedisServer(tmp_path_factory.mktemp("redis"), "--appendonly", "yes")
-    yield server
-    if server.is_up:
-        server.stop()
+    return start_redis("--appendonly", "yes")
 
 
 @contextmanager
@@ -172,10 +169,10 @@ async def test_what_a_killed_sender_has_sent_is_handled(server: RedisServer, kin
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("keeps_data", [True, False])
 def test_a_server_that_restarts_loses_stored_messages_only_with_its_data(
-    tmp_path_factory: pytest.TempPathFactory, kind: str, *, keeps_data: bool
+    start_redis: Callable[..., RedisServer], kind: str, *, keeps_data: bool
 ) -> None:
     options = "--appendonly", "yes" if keeps_data else "no"
-    server = RedisServer(tmp_path_factory.mktemp("redis"), *options)
+    server = start_redis(*options)
 
     async def main() -> list[int]:
         time = VirtualTime(server)

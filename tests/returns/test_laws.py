@@ -3,20 +3,17 @@
 They compare with `==`. Here two programs are equal if they do the same: the module
 lets them run in the simulator, over an actor with a state, and compares how they end,
 what the actor and the effects were asked, in order, and the state that is left.
-
-`EFFACTOR_LAW_EXAMPLES=500 pytest tests/returns/test_laws.py` checks each law with 500
-examples instead of 50.
 """
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 import pytest
+from effort import scaled
 from hypothesis import HealthCheck, seed
 from hypothesis import strategies as st
 from returns.contrib.hypothesis import laws
@@ -53,7 +50,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
-EXAMPLES = int(os.environ.get("EFFACTOR_LAW_EXAMPLES", "25"))
+EXAMPLES = scaled(5)
 
 
 class Empty(Exception):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from typing_extensions import override
@@ -65,7 +66,7 @@ paths = st.lists(st.text(NAMES, min_size=1, max_size=5).map(tuple), min_size=1, 
 
 @pytest.mark.slow
 @given(paths, st.booleans())
-@settings(max_examples=30)
+@settings(max_examples=scaled(6))
 def test_every_run_ends_in_every_order(trips: list[tuple[str, ...]], free: bool) -> None:
     """Either a trip comes home, or it is told of the circle it is on; nobody hangs."""
 

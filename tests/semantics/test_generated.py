@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from typing_extensions import override
@@ -288,7 +289,7 @@ async def effects_of(system: ActorSystem, value: Program[Any, Any]) -> Any:
 
 
 @pytest.mark.slow
-@settings(max_examples=12)
+@settings(max_examples=scaled(5))
 @given(programs | sequential, st.integers(0, 1000))
 def test_live_and_simulated_give_equal_answers_and_states(
     value: Program[Any, Any], seed: int

@@ -12,6 +12,7 @@ from itertools import count
 from typing import Any
 
 import pytest
+from effort import scaled
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from worlds import World, in_all
@@ -305,7 +306,7 @@ def check(history: History, at: float | None) -> None:
 @pytest.mark.slow
 @in_all
 @given(shape=shapes)
-@settings(max_examples=20, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=scaled(5), suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_what_is_acquired_is_released_once_in_reverse_order_however_it_ends(
     world: World, shape: Shape
 ) -> None:

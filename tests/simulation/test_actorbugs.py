@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import get_args
 
 import pytest
+from effort import scaled
 
 from benchmarks.actorbugs import BUGS, Bug, Kind, peers, replaying, shrinking, twins
 from benchmarks.actorbugs.__main__ import main
@@ -38,7 +39,7 @@ def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
 @each
 def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
     # Level by level, from the default order: the first failure has the fewest deviations.
-    verdict = explore(bug.scenario, 600, strategy="deviations", **bug.conditions)
+    verdict = explore(bug.scenario, scaled(120), strategy="deviations", **bug.conditions)
     if verdict.failure is None:
         assert verdict.bound is not None
         assert verdict.bound < bug.depth
@@ -50,20 +51,20 @@ def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
 @pytest.mark.slow
 @each
 def test_the_twin_passes(bug: Bug) -> None:
-    verdict = explore(bug.fixed, 50, **bug.conditions)
+    verdict = explore(bug.fixed, scaled(10), **bug.conditions)
     assert verdict.ok, str(verdict)
 
 
 @pytest.mark.parametrize("bug", [bug for bug in BUGS if bug.faults], ids=lambda bug: bug.name)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
-    verdict = explore(bug.scenario, 300, time=bug.time)
+    verdict = explore(bug.scenario, scaled(60), time=bug.time)
     assert verdict.ok, str(verdict)
 
 
 @each
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
-    for seed in range(5):
+    for seed in range(scaled(1)):
         run = simulate(bug.fixed, seed, time=bug.time)
         failed = [record.subject for record in run.trace.records if record.kind == "failure"]
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from simulation.comparing import Comparison
 from simulation.generated import Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
@@ -98,9 +99,9 @@ def test_each_finds_a_race_that_its_token_replays(strategy: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", ALL)
 def test_each_passes_what_is_right_and_tries_the_same_again(strategy: str) -> None:
-    verdict = explore(right, 300, seed=7, strategy=strategy)
+    verdict = explore(right, scaled(60), seed=7, strategy=strategy)
     assert verdict.ok
-    assert str(explore(right, 300, seed=7, strategy=strategy)) == str(verdict)
+    assert str(explore(right, scaled(60), seed=7, strategy=strategy)) == str(verdict)
 
 
 def tolerant(sim: Simulation) -> None:
@@ -161,12 +162,12 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 60), ("tasks", 20), ("sharing", 200)])
+@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 4), ("sharing", 40)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
     comparison = Comparison(limit=50 if kind == "programs" else 100, clients=2, kind=kind)
     seed = 0
-    while comparison.programs < programs:
+    while comparison.programs < scaled(programs):
         comparison.compare(seed)
         seed += 1
     assert not comparison.wrong

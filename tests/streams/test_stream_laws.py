@@ -8,6 +8,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from watched_sources import Watched
@@ -42,7 +43,7 @@ FUNCTIONS: Final[list[Function]] = [
     lambda n: stream_of(range(n % 4)).map(str),
 ]
 functions = st.sampled_from(FUNCTIONS)
-quick = settings(max_examples=25)
+quick = settings(max_examples=scaled(5))
 
 
 def size(item: object) -> int:

@@ -95,21 +95,24 @@ class Clerk(Actor[Order]):
 
 @pytest.fixture(
     params=[
-        pytest.param((world, make), id=f"{world.name}-{name}", marks=marks_of(world))
+        pytest.param(
+            (world, name),
+            id=f"{world.name}-{name}",
+            marks=pytest.mark.slow if name == "redis" else marks_of(world),
+        )
         for world in WORLDS
-        for name, make in BROKERS.items()
+        for name in BROKERS
         if name != "redis" or world.name == "live"
     ]
 )
-def run(
-    request: pytest.FixtureRequest, redis_server: RedisServer
-) -> Callable[[Callable[..., Any]], Any]:
+def run(request: pytest.FixtureRequest) -> Callable[[Callable[..., Any]], Any]:
     """Run a scenario with a system that has the broker."""
-    world, make = request.param
+    world, name = request.param
+    server: Any = request.getfixturevalue("redis_server") if name == "redis" else None
 
     def with_broker(scenario: Callable[[ActorSystem], Any]) -> Any:
         async def body(_: ActorSystem) -> Any:
-            async with ActorSystem("shop", broker=make(redis_server)) as system:
+            async with ActorSystem("shop", broker=BROKERS[name](server)) as system:
                 return await scenario(system)
 
         return world.run(body)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -23,7 +23,7 @@ from effactor.topics import Codec, RedisBroker, Subscription, topic
 from effactor_interpreters.brokers.redis.lag import lag
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Iterator
+    from collections.abc import Coroutine
 
 
 @dataclass(frozen=True)
@@ -45,12 +45,9 @@ def run(main: Coroutine[Any, Any, Any]) -> Any:
 
 
 @pytest.fixture
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RedisServer]:
+def server(start_redis: Callable[..., RedisServer]) -> RedisServer:
     """A server that may be stopped. It keeps its data."""
-    server = RedisServer(tmp_path_factory.mktemp("redis"), "--appendonly", "yes")
-    yield server
-    if server.is_up:
-        server.stop()
+    return start_redis("--appendonly", "yes")
 
 
 async def take(loop: Any, count: int) -> list[int]:
@@ -504,9 +501,9 @@ def test_data_of_another_version_is_refused(redis_server: RedisServer) -> None:
 
 
 def test_wrong_credentials_are_named_and_none_are_shown(
-    tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
+    start_redis: Callable[..., RedisServer], caplog: pytest.LogCaptureFixture
 ) -> None:
-    server = RedisServer(tmp_path_factory.mktemp("redis"), "--requirepass", "open-sesame")
+    server = start_redis("--requirepass", "open-sesame")
     place = f"127.0.0.1:{server.port}"
     shown: list[str] = []
 

@@ -11,7 +11,7 @@ import logging
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
@@ -99,18 +99,24 @@ def with_workload(scenario: Scenario, workload: int, seen: Counter[str]) -> Any:
     return run
 
 
-def campaign(scenario: Scenario, schedules: int, first: int = 0) -> Report:
+def campaign(
+    scenario: Scenario, schedules: int, first: int = 0, until: Sequence[str] = ()
+) -> Report:
     """Explore one scenario.
 
     Args:
         scenario: The scenario.
         schedules: How many.
         first: Number of the first workload.
+        until: What is to be seen. While some of it is not, up to five times as many schedules run.
     """
     report = Report(scenario.__name__)
     workload = first
-    while report.schedules < schedules and report.failure is None:
-        left = min(SCHEDULES_A_WORKLOAD, schedules - report.schedules)
+    while report.failure is None:
+        limit = schedules if all(report.seen[name] for name in until) else 5 * schedules
+        left = min(SCHEDULES_A_WORKLOAD, limit - report.schedules)
+        if left <= 0:
+            break
         conditions = CONDITIONS.get(scenario.__name__, {})
         run = with_workload(scenario, workload, report.seen)
         verdict = explore(run, left, seed=workload, **conditions)

@@ -1,27 +1,26 @@
 """The runtime under its own simulator: each feature, at work, with all that can go wrong.
 
-Every scenario is explored under some schedules; EFFACTOR_SCHEDULES=100 makes it a hundred
-times as many. `campaign` explores by hand, `invariants` and `ledger` say what must hold.
+Every scenario is explored under as many schedules as `effort` says, and further until it has met
+all that it is for. `campaign` explores by hand, `invariants` and `ledger` say what must hold.
 Virtual actors have theirs in `test_virtual_actors`.
 """
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from typing import Any
 
 import pytest
+from effort import scaled
 from simulation.runtime import cluster, redis, remote, stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
 
 from effactor.interpreters import Simulation, replay, simulate
 
-TIMES = int(os.environ.get("EFFACTOR_SCHEDULES", "1"))
-SCHEDULES = 2400 * TIMES // len(SCENARIOS)
+SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {
-    scenario: 1000 * TIMES // len(group) + 1
+    scenario: scaled(200) // len(group) + 1
     for group in (topics.SCENARIOS, stream_agents.SCENARIOS, redis.SCENARIOS + remote.SCENARIOS)
     for scenario in group
 }
@@ -105,9 +104,10 @@ MET: dict[str, tuple[str, ...]] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
 def test_every_invariant_holds_in(scenario: Scenario) -> None:
-    report = campaign(scenario, MORE.get(scenario, SCHEDULES))
+    wanted = MET.get(scenario.__name__, ())
+    report = campaign(scenario, MORE.get(scenario, SCHEDULES), until=wanted)
     assert report.failure is None, report.explain()
-    never = [name for name in MET.get(scenario.__name__, ()) if not report.seen[name]]
+    never = [name for name in wanted if not report.seen[name]]
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
 
 
