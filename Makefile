@@ -59,6 +59,9 @@ $(call groups,core test lint docs bench): $(VENV)/.group-%: $(PACKAGE_READY)
 	$(VENV)/bin/python -m pip install --quiet --group $*
 	@touch $@
 
+# lupa has no wheel for the newest Python, and compiles much sooner without optimisation.
+$(call groups,core): export CFLAGS := -O0 -g0
+
 $(EVERYTHING): $(PACKAGE_READY)
 	$(VENV)/bin/python -m pip install --quiet --group dev
 	@touch $(USER_READY) $(call groups,core test lint docs) $@
