@@ -20,21 +20,20 @@ from effactor import (
     ActorSystem,
     Do,
     Program,
-    Queue,
-    Semaphore,
     bracket,
     fail,
     free_ask,
     free_call,
     free_sleep,
     gather,
-    never,
     program,
     pure,
     race,
     recurs,
     traverse,
 )
+from effactor.coordination import Queue, Semaphore
+from effactor.programs import never
 
 TOPIC = "combinators"
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 from typing_extensions import override
 
 from benchmarks.measuring import Case, Effort, Row, compare, speedup
-from effactor import engine
+from effactor.compat import autogen as engine
 
 TOPIC = "engine"
 

@@ -18,7 +18,8 @@ from benchmarks.actors import Awaited, Get, Plain
 from benchmarks.asks import one_by_one
 from benchmarks.measuring import NANO, Case, Comparison, Effort, Row, compare, micros, overhead
 from benchmarks.tells import BURST, bursts
-from effactor import Actor, ActorSystem, Middleware, MiddlewareContext, Next
+from effactor import Actor, ActorSystem, Middleware
+from effactor.actors import MiddlewareContext, Next
 
 TOPIC = "observing"
 

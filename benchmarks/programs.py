@@ -21,8 +21,8 @@ from effactor import (
     pure,
     run_free,
 )
-from effactor.programs.operations.environment import Random
-from effactor.programs.operations.operation import Operation
+from effactor.programs._environment import Random
+from effactor.programs._operation import Operation
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 TOPIC = "programs"

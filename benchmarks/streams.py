@@ -18,7 +18,8 @@ from typing import Any
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.memory import resident
 from effactor import ActorSystem
-from effactor.streams import App, Stream, received, stream_of
+from effactor.stream_agents import App
+from effactor.streams import Stream, received, stream_of
 from effactor.topics import topic
 
 TOPIC = "streams"

@@ -113,21 +113,21 @@ nitpick_ignore_regex = [
 # The first of them that has a name is linked to.
 _public_modules = (
     "effactor",
-    "effactor.operations",
-    "effactor.concurrency",
+    "effactor.programs",
+    "effactor.programs",
     "effactor.schedules",
-    "effactor.resources",
-    "effactor.outcomes",
+    "effactor.programs",
+    "effactor.programs",
     "effactor.coordination",
-    "effactor.effects",
+    "effactor.programs",
     "effactor.streams",
     "effactor.actors",
-    "effactor.mailboxes",
-    "effactor.supervision",
-    "effactor.lifecycle",
+    "effactor.actors",
+    "effactor.actors",
+    "effactor.actors",
     "effactor.middleware",
-    "effactor.envelopes",
-    "effactor.virtual_actors",
+    "effactor.actors",
+    "effactor.actors",
     "effactor.topics",
     "effactor.events",
     "effactor.errors",
@@ -138,8 +138,8 @@ _public_modules = (
     "effactor.agents",
     "effactor.flow",
     "effactor.moa",
-    "effactor.messaging",
-    "effactor.engine",
+    "effactor.compat.messaging",
+    "effactor.compat.autogen",
 )
 
 
@@ -149,7 +149,7 @@ def link_to_public_name(
     """Link a name given by its private module, or by none, to where it is documented.
 
     Annotations may name a class by the module that defines it
-    (``effactor.programs.program.Program``); the pages document it where users import it.
+    (``effactor.programs._program.Program``); the pages document it where users import it.
     """
     if node.get("refdomain") != "py":
         return None

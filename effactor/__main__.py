@@ -21,7 +21,7 @@ def main() -> int:
     if not (find_spec("click") and find_spec("rich")):
         sys.stderr.write("effactor: the command line needs: pip install 'effactor[cli]'\n")
         return _WRONG_INPUT
-    from effactor_interpreters.command_line.main import main as run
+    from effactor.cli._main import main as run
 
     return run()
 

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
-from effactor.public_names import public_names
-from effactor.traces.quoting import quoted
+from effactor._lazy import public_names
+from effactor._quoting import quoted
 
 if TYPE_CHECKING:
-    from effactor.actors.messages.envelope import Envelope
+    from effactor.actors._envelope import Envelope
 
 __all__ = [
     "ActorEvent",

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from effactor.public_names import public_names
+from effactor._lazy import public_names
 
 try:
     import hypothesis as _hypothesis

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor import Exit, Program, step
-from effactor.interpreters import run_free
-from effactor.programs.operations.environment import Sleep
+from effactor import Program
+from effactor.interpreters import run_free, step
+from effactor.programs import Exit
+from effactor.programs._environment import Sleep
 
 if TYPE_CHECKING:
     from effactor.interpreters import Request

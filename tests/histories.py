@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from hypothesis import strategies as st
 
 from effactor.consistency import History, Model, RecordedOperation, models
+from effactor.consistency._outcomes import Outcome
 from effactor.consistency.models import (
     Add,
     CompareAndSet,
@@ -22,7 +23,6 @@ from effactor.consistency.models import (
     Remove,
     Write,
 )
-from effactor.consistency.outcomes import Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

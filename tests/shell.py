@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from textwrap import dedent
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.command_line.main import main
+from effactor.cli._main import main
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -18,26 +18,19 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
     AfterIdle,
     AllForOneStrategy,
-    CancellationToken,
     Directive,
     FastMailbox,
     MemoryMailbox,
     Middleware,
     OneForOneStrategy,
-    Priority,
     SendOptions,
     ThreadedMailbox,
-    UnboundRef,
-    When,
-    become,
     events,
     free_ask,
-    free_ask_stream,
     free_join,
     free_spawn,
     free_stop,
@@ -47,7 +40,10 @@ from effactor import (
     pool,
     pure,
 )
+from effactor.actors import CancellationToken, Priority, When
+from effactor.errors import ActorNotFound, UnboundRef
 from effactor.interpreters import ActorSystem, VirtualActorRegistry
+from effactor.programs import become, free_ask_stream
 
 Words = tuple[str, ...]
 Value = tuple[Callable[[], Any], type[BaseException], Words]

@@ -10,35 +10,24 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import effactor
+import effactor.actors
 import effactor.agents
+import effactor.compat.autogen
+import effactor.compat.messaging
 import effactor.coordination
-import effactor.engine
 import effactor.flow
-import effactor.mailboxes
-import effactor.messaging
 import effactor.middleware
 import effactor.moa
 import effactor.schedules
-import effactor.supervision
 import effactor.topics
-from effactor import (
-    Actor,
-    ActorContext,
-    ActorRef,
-    Cancellable,
-    CancellationToken,
-    Deferred,
-    Fiber,
-    Program,
-    Queue,
-    Replies,
-    Schedule,
-    Semaphore,
-    Timer,
-)
+from effactor import Actor, ActorRef, Program
+from effactor.actors import ActorContext, Cancellable, CancellationToken
 from effactor.agents import AgentActor, AgentRun, AgentSystem, TaskResult
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.flow import Flow
 from effactor.moa import MoASystem
+from effactor.programs import Fiber, Replies, Timer
+from effactor.schedules import Schedule
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -53,12 +42,12 @@ CLASSES = (
 )
 PUBLIC = {
     *(*effactor.__all__, *effactor.agents.__all__),
-    *(*effactor.flow.__all__, *effactor.moa.__all__, *effactor.messaging.__all__),
-    *(*effactor.engine.__all__, *effactor.topics.__all__),
+    *(*effactor.flow.__all__, *effactor.moa.__all__, *effactor.compat.messaging.__all__),
+    *(*effactor.compat.autogen.__all__, *effactor.topics.__all__),
 }
 # Examples import these names from their modules, not from `effactor`.
 TOPICS = (
-    *(effactor.mailboxes, effactor.supervision, effactor.schedules),
+    *(effactor.actors, effactor.actors, effactor.schedules),
     *(effactor.coordination, effactor.middleware),
 )
 

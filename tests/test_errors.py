@@ -10,15 +10,9 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import (
-    ActorNotFound,
-    AskTimeout,
-    Deadlock,
-    NameTaken,
-    Timeout,
-    errors,
-)
-from effactor.traces.canonical import canonical
+from effactor import AskTimeout, Deadlock, Timeout, errors
+from effactor.errors import ActorNotFound, NameTaken
+from effactor.traces._canonical import canonical
 
 ERRORS: list[Any] = [
     cls

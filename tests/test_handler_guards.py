@@ -12,8 +12,9 @@ from typing import Annotated, Any, NewType
 import pytest
 from typing_extensions import TypeAliasType, override
 
-from effactor import Actor, Message, Priority, Program, handler, pure
-from effactor.actors.handlers.behavior import NoGuardHolds
+from effactor import Actor, Message, Program, handler, pure
+from effactor.actors import Priority
+from effactor.actors._behavior import NoGuardHolds
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from typing import Any, get_args
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.actors.settings.mailboxes import FifoInbox, Full, Overflow, PriorityInbox
+from effactor.actors._mailboxes import FifoInbox, Full, Overflow, PriorityInbox
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 

@@ -9,7 +9,7 @@ from pydantic import BaseModel, ValidationError
 from typing_extensions import TypeAliasType, TypeVar
 
 from effactor import Message
-from effactor.actors.messages.message import Declaration, declared
+from effactor.actors._message import Declaration, declared
 
 T = TypeVar("T")
 R = TypeVar("R")

@@ -8,7 +8,8 @@ from unittest.mock import AsyncMock, create_autospec
 
 import pytest
 
-from effactor import Actor, ActorRef, ActorSystem, UnboundRef
+from effactor import Actor, ActorRef, ActorSystem
+from effactor.errors import UnboundRef
 
 MOCKS = [
     pytest.param(lambda: create_autospec(ActorRef), id="create_autospec"),

@@ -10,12 +10,10 @@ from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.cells import Add, Cell, CellRef, Read, Write
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     AskFailed,
     Do,
     Message,
-    Semaphore,
     free_ask,
     free_lookup,
     free_spawn,
@@ -23,6 +21,8 @@ from effactor import (
     handler,
     program,
 )
+from effactor.coordination import Semaphore
+from effactor.errors import ActorNotFound
 from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- lost update

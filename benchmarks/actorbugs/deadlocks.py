@@ -21,10 +21,9 @@ from effactor import (
     handler,
     program,
     pure,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import Simulation
+from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- accounts that ask each other
 

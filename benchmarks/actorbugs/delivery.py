@@ -7,18 +7,8 @@ from functools import partial
 from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor import (
-    Actor,
-    ActorRef,
-    Cancellable,
-    Do,
-    Message,
-    free_ask,
-    free_tell,
-    handler,
-    program,
-    pure,
-)
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program, pure
+from effactor.actors import Cancellable
 from effactor.interpreters import Faults, Simulation
 
 # ---------------------------------------------------------------- a deposit that comes twice

@@ -20,10 +20,9 @@ from effactor import (
     handler,
     program,
     pure,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import Simulation
+from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- a job overtakes the set-up
 

@@ -15,7 +15,6 @@ from benchmarks.actorbugs.bug import Bug
 from effactor import (
     Actor,
     ActorRef,
-    CancellationToken,
     Do,
     Message,
     SendOptions,
@@ -24,14 +23,9 @@ from effactor import (
     handler,
     program,
 )
-from effactor.interpreters import (
-    ActorSystem,
-    Faults,
-    RedisBroker,
-    RedisMailbox,
-    RedisModel,
-    SkipRepeats,
-)
+from effactor.actors import CancellationToken
+from effactor.interpreters import ActorSystem, Faults, RedisBroker, RedisMailbox, RedisModel
+from effactor.middleware import SkipRepeats
 from effactor.topics import Subscription, free_publish, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 

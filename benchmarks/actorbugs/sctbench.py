@@ -10,7 +10,8 @@ from functools import partial
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.cells import Add, Cell, CellRef, Read, Write
-from effactor import AskFailed, Deferred, Do, Program, Semaphore, free_ask, program
+from effactor import AskFailed, Do, Program, free_ask, program
+from effactor.coordination import Deferred, Semaphore
 from effactor.interpreters import Simulation
 
 LOCK = Semaphore(1, name="lock")

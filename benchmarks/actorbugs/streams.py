@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.streams import App, Record, StreamT, tumbling
+from effactor.stream_agents import App, Record, StreamT, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

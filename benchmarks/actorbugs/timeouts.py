@@ -12,7 +12,6 @@ from effactor import (
     Actor,
     ActorRef,
     AskFailed,
-    Cancellable,
     Do,
     Message,
     Program,
@@ -22,10 +21,10 @@ from effactor import (
     handler,
     program,
     pure,
-    stash,
-    unstash_all,
 )
+from effactor.actors import Cancellable
 from effactor.interpreters import Simulation
+from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- a late reply
 

@@ -1,8 +1,9 @@
 """Actors: objects that receive messages one at a time.
 
-Write a class, start an actor of it in a system, and ask it::
+This package describes actors: their classes, handlers, messages, refs, mailboxes, supervision and
+stop policies. An `ActorSystem` runs them::
 
-    from effactor.actors import Actor, ActorSystem, handler
+    from effactor import Actor, ActorSystem, handler
 
     class Clerk(Actor[str]):
         @handler
@@ -13,42 +14,88 @@ Write a class, start an actor of it in a system, and ask it::
         async with ActorSystem("shop") as system:
             clerk = await system.spawn(Clerk, "clerk")
             assert await clerk.ask("tea") == "one tea"
-
-Belongs here: descriptions of actors, and the checks when their class is created or spawned. Does
-not belong here: code that runs actors, such as mailbox queues, asks and restarts (see
-`effactor_interpreters.runtime`); `free_ask` and the other operations of programs (see
-`effactor.programs.operations`).
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from effactor.public_names import public_names
-
-if TYPE_CHECKING:
-    from effactor.actors.actor import Actor, ActorContext
-    from effactor.actors.context.scheduled_messages import Cancellable
-    from effactor.actors.handlers.handler import handler
-    from effactor.actors.messages.message import Message
-    from effactor.actors.ref import ActorRef, ReplyIterator
-    from effactor.actors.settings.pool import Pool, pool
-    from effactor.actors.settings.spawn_options import SpawnOptions
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.actors._actor import Actor, ActorContext
+from effactor.actors._cancellation import CancellationToken
+from effactor.actors._envelope import Envelope, MessageKind, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._ids import VirtualId
+from effactor.actors._mailboxes import (
+    FastMailbox,
+    Full,
+    Inbox,
+    Mailbox,
+    MemoryMailbox,
+    Order,
+    Overflow,
+    Queued,
+    ThreadedMailbox,
+)
+from effactor.actors._message import Message
+from effactor.actors._middleware import Middleware, MiddlewareContext, Next
+from effactor.actors._pool import Pool, pool
+from effactor.actors._priority import Priority
+from effactor.actors._ref import ActorRef, ReplyIterator, StopManner
+from effactor.actors._registry_store import MemoryRegistryStore, RegistryStore
+from effactor.actors._scheduled_messages import Cancellable
+from effactor.actors._shutdown import ShutdownManner, ShutdownMode, When
+from effactor.actors._spawn_options import SpawnOptions
+from effactor.actors._stop_policy import AfterIdle, AfterMessage, StopMode, StopPolicy
+from effactor.actors._supervision import (
+    AllForOneStrategy,
+    Decider,
+    Directive,
+    OneForOneStrategy,
+    RestForOneStrategy,
+    SupervisorStrategy,
+)
+from effactor.actors._terminated import Terminated
 
 __all__ = [
     "Actor",
     "ActorContext",
     "ActorRef",
-    "ActorSystem",
+    "AfterIdle",
+    "AfterMessage",
+    "AllForOneStrategy",
     "Cancellable",
+    "CancellationToken",
+    "Decider",
+    "Directive",
+    "Envelope",
+    "FastMailbox",
+    "Full",
+    "Inbox",
+    "Mailbox",
+    "MemoryMailbox",
+    "MemoryRegistryStore",
     "Message",
+    "MessageKind",
+    "Middleware",
+    "MiddlewareContext",
+    "Next",
+    "OneForOneStrategy",
+    "Order",
+    "Overflow",
     "Pool",
+    "Priority",
+    "Queued",
+    "RegistryStore",
     "ReplyIterator",
+    "RestForOneStrategy",
+    "SendOptions",
+    "ShutdownManner",
+    "ShutdownMode",
     "SpawnOptions",
+    "StopManner",
+    "StopMode",
+    "StopPolicy",
+    "SupervisorStrategy",
+    "Terminated",
+    "ThreadedMailbox",
+    "VirtualId",
+    "When",
     "handler",
     "pool",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__, __dir__ = public_names(__name__, dict.fromkeys(__all__, "effactor"))

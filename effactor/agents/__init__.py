@@ -1,26 +1,20 @@
-"""Agents: actors that run tasks and report their progress.
-
-Belongs here: `AgentActor`, its tasks, events and card, and the agent that asks a language model.
-Does not belong here: `AgentSystem` and clients of language models (see
-`effactor_interpreters.agents`); workflows of several agents (see `effactor.flow`).
-"""
-
-from __future__ import annotations
+"""Agents: actors that run tasks and report their progress."""
 
 from typing import TYPE_CHECKING
 
-from effactor.agents.agent import AgentActor
-from effactor.agents.card import AgentCard
-from effactor.agents.events import StreamEvent, StreamItem, StreamResult, TaskEvent
-from effactor.agents.models import ChatMessage, LanguageModel, ModelAgent
-from effactor.agents.task import Assignment, Task, TaskResult, TaskStatus
-from effactor.public_names import public_names
+from effactor._lazy import public_names
+from effactor.agents._agent import AgentActor
+from effactor.agents._card import AgentCard
+from effactor.agents._events import StreamEvent, StreamItem, StreamResult, TaskEvent
+from effactor.agents._models import ChatMessage, LanguageModel, ModelAgent
+from effactor.agents._task import Assignment, Task, TaskResult, TaskStatus
 
 if TYPE_CHECKING:
-    from effactor_interpreters.agents.models.chat_completions import ChatCompletions
-    from effactor_interpreters.agents.models.langchain import LangChainModel
-    from effactor_interpreters.agents.run import AgentRun
-    from effactor_interpreters.agents.system import AgentSystem
+    from effactor.agents._chat_completions import ChatCompletions
+    from effactor.agents._langchain import LangChainModel
+    from effactor.agents._run import AgentRun
+    from effactor.agents._system import AgentSystem
+
 
 __all__ = [
     "AgentActor",
@@ -42,11 +36,13 @@ __all__ = [
     "TaskStatus",
 ]
 
+# These names load their module at their first use, so that the import is quick.
+_HOMES = {
+    "AgentRun": "effactor.agents._run",
+    "AgentSystem": "effactor.agents._system",
+    "ChatCompletions": "effactor.agents._chat_completions",
+    "LangChainModel": "effactor.agents._langchain",
+}
+
 if not TYPE_CHECKING:
-    __getattr__, __dir__ = public_names(
-        __name__,
-        dict.fromkeys(
-            ("AgentRun", "AgentSystem", "ChatCompletions", "LangChainModel"),
-            "effactor.interpreters",
-        ),
-    )
+    __getattr__, __dir__ = public_names(__name__, _HOMES)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never
 
-from effactor.consistency.model import ANYTHING, IfTold, Model
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.consistency._model import ANYTHING, IfTold, Model
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Mapping

@@ -14,24 +14,10 @@ Programs that run at the same time use a queue::
 
 They are handles, compared by identity. The interpreter keeps their contents, so they are empty in
 every new system, simulation and dry run.
-
-Belongs here: these values, their operations, and their rules in `*_rules`.
-Does not belong here: how a program waits (see `effactor_interpreters.runtime.engine.concurrency`);
-`race`, `gather` and the like (see `effactor.programs.concurrency`).
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from effactor.public_names import public_names
-
-if TYPE_CHECKING:
-    from effactor.coordination.deferred import Deferred
-    from effactor.coordination.queue import Queue
-    from effactor.coordination.semaphore import Semaphore
+from effactor.coordination._deferred import Deferred
+from effactor.coordination._queue import Queue
+from effactor.coordination._semaphore import Semaphore
 
 __all__ = ["Deferred", "Queue", "Semaphore"]
-
-if not TYPE_CHECKING:
-    __getattr__, __dir__ = public_names(__name__, dict.fromkeys(__all__, "effactor"))

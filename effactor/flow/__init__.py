@@ -1,34 +1,28 @@
-"""Flows: workflows of several agents, as values.
-
-Belongs here: `Flow` and the functions that create flows; type checks (`checking`); the conversion
-of flows to programs (`semantics`); JSON and YAML (`serialization`); Mermaid (`pictures`).
-Does not belong here: agents (see `effactor.agents`); mixtures of agents (`effactor.moa`).
-"""
-
-from __future__ import annotations
+"""Flows: workflows of several agents, as values."""
 
 from typing import TYPE_CHECKING
 
+# First: the nodes are flows, and `_flow` imports them at its end.
+from effactor.flow._flow import Flow
+
+# isort: split
+from effactor._lazy import public_names
 from effactor.errors import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
-from effactor.public_names import public_names
-
-# First of all, whichever module is wanted: the nodes are flows, and the methods make them.
-from effactor.flow.flow import Flow  # isort: skip
-
-from effactor.flow.concurrency import broadcast, first_success, race, zip_all
-from effactor.flow.loop_steps import Continue, Done
-from effactor.flow.loops import loop, loop_with_state
-from effactor.flow.quorum import QuorumResult, at_least
-from effactor.flow.sources import agent, pure
+from effactor.flow._checking import Problem, check
+from effactor.flow._concurrency import broadcast, first_success, race, zip_all
+from effactor.flow._loop_steps import Continue, Done
+from effactor.flow._loops import loop, loop_with_state
+from effactor.flow._quorum import QuorumResult, at_least
+from effactor.flow._sources import agent, pure
 
 if TYPE_CHECKING:
-    from effactor.flow.checking import Problem, check
-    from effactor.flow.pictures.mermaid import to_mermaid
-    from effactor.flow.serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
-    from effactor.flow.serialization.names import Registry
-    from effactor.flow.serialization.reading import from_dict
-    from effactor.flow.serialization.schema import schema
-    from effactor.flow.serialization.writing import to_dict
+    from effactor.flow._mermaid import to_mermaid
+    from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
+    from effactor.flow._serialization.names import Registry
+    from effactor.flow._serialization.reading import from_dict
+    from effactor.flow._serialization.schema import schema
+    from effactor.flow._serialization.writing import to_dict
+
 
 __all__ = [
     "BadFlow",
@@ -62,19 +56,17 @@ __all__ = [
     "zip_all",
 ]
 
-# Those who only run flows need not load what writes and draws them.
+# These names load their module at their first use, so that the import is quick.
 _HOMES = {
-    "Problem": "effactor.flow.checking",
-    "Registry": "effactor.flow.serialization.names",
-    "check": "effactor.flow.checking",
-    "from_dict": "effactor.flow.serialization.reading",
-    "from_json": "effactor.flow.serialization.json_yaml",
-    "from_yaml": "effactor.flow.serialization.json_yaml",
-    "schema": "effactor.flow.serialization.schema",
-    "to_dict": "effactor.flow.serialization.writing",
-    "to_json": "effactor.flow.serialization.json_yaml",
-    "to_mermaid": "effactor.flow.pictures.mermaid",
-    "to_yaml": "effactor.flow.serialization.json_yaml",
+    "Registry": "effactor.flow._serialization.names",
+    "from_dict": "effactor.flow._serialization.reading",
+    "from_json": "effactor.flow._serialization.json_yaml",
+    "from_yaml": "effactor.flow._serialization.json_yaml",
+    "schema": "effactor.flow._serialization.schema",
+    "to_dict": "effactor.flow._serialization.writing",
+    "to_json": "effactor.flow._serialization.json_yaml",
+    "to_mermaid": "effactor.flow._mermaid",
+    "to_yaml": "effactor.flow._serialization.json_yaml",
 }
 
 if not TYPE_CHECKING:

@@ -1,10 +1,149 @@
-"""Programs: the free monad over operations and effects, with its nodes and combinators.
+"""Programs: workflows as values, with their operations, combinators and effects.
 
-Belongs here: `Program`, do-notation, and functions that combine programs.
-Does not belong here: running programs (see `effactor_interpreters.runtime.engine`); queues and
-semaphores (`effactor.coordination`); schedules for retries (`effactor.schedules`).
+Building a program does nothing; an interpreter of `effactor.interpreters` runs it. Schedules for
+retries are in `effactor.schedules`, and queues and semaphores in `effactor.coordination`.
 """
 
-# First of all, whichever module is wanted: the nodes in the other modules are programs,
-# and methods of `Program` make them, so `program` imports them at its end.
-from effactor.programs import program as program
+# First: the nodes in the other modules are programs, and `_program` imports them at its end.
+from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, pure
+
+# isort: split
+from effactor.programs._at_least import at_least
+from effactor.programs._buggify import buggify
+from effactor.programs._catch import catch
+from effactor.programs._conversions import from_io_result, from_maybe, from_result
+from effactor.programs._do import Do, program
+from effactor.programs._effect import Effect, perform
+from effactor.programs._environment import (
+    Call,
+    Log,
+    Now,
+    Random,
+    Sleep,
+    Uuid,
+    free_call,
+    free_log,
+    free_now,
+    free_random,
+    free_sleep,
+    free_uuid,
+)
+from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor.programs._first_success import first_success
+from effactor.programs._fork import Fiber
+from effactor.programs._handle import handle
+from effactor.programs._handlers import Handling, on
+from effactor.programs._lifecycle import (
+    Join,
+    Lookup,
+    Self,
+    Spawn,
+    Stop,
+    Unwatch,
+    Watch,
+    free_join,
+    free_lookup,
+    free_self,
+    free_spawn,
+    free_stop,
+    free_unwatch,
+    free_watch,
+)
+from effactor.programs._mailbox import become, stash, unbecome, unstash_all
+from effactor.programs._operation import Operation
+from effactor.programs._parallel import Quorum, gather, never, traverse
+from effactor.programs._race import race
+from effactor.programs._replies import AskStream, Replies, free_ask_stream
+from effactor.programs._resources import acquire_release, bracket, scoped
+from effactor.programs._retries import every
+from effactor.programs._scheduled_messages import Timer, schedule_once
+from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
+from effactor.programs._services import Needs, provide, service
+from effactor.programs._zip import zip_
+
+Free = Program
+
+__all__ = [
+    "Ask",
+    "AskEphemeral",
+    "AskStream",
+    "Call",
+    "Died",
+    "Do",
+    "Effect",
+    "Exit",
+    "Fail",
+    "FailedWith",
+    "Fiber",
+    "FlatMap",
+    "Free",
+    "Handling",
+    "Interrupted",
+    "Join",
+    "Log",
+    "Lookup",
+    "Needs",
+    "Now",
+    "Operation",
+    "Program",
+    "Pure",
+    "Quorum",
+    "Random",
+    "Replies",
+    "Self",
+    "Sleep",
+    "Spawn",
+    "Step",
+    "Stop",
+    "Succeeded",
+    "Tell",
+    "Timer",
+    "Unwatch",
+    "Uuid",
+    "Watch",
+    "acquire_release",
+    "at_least",
+    "become",
+    "bracket",
+    "buggify",
+    "catch",
+    "every",
+    "fail",
+    "first_success",
+    "free_ask",
+    "free_ask_stream",
+    "free_call",
+    "free_join",
+    "free_log",
+    "free_lookup",
+    "free_now",
+    "free_random",
+    "free_self",
+    "free_sleep",
+    "free_spawn",
+    "free_stop",
+    "free_tell",
+    "free_unwatch",
+    "free_uuid",
+    "free_watch",
+    "from_io_result",
+    "from_maybe",
+    "from_result",
+    "gather",
+    "handle",
+    "never",
+    "on",
+    "perform",
+    "program",
+    "provide",
+    "pure",
+    "race",
+    "schedule_once",
+    "scoped",
+    "service",
+    "stash",
+    "traverse",
+    "unbecome",
+    "unstash_all",
+    "zip_",
+]

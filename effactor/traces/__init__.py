@@ -1,6 +1,7 @@
-"""Traces: the events of a run or dry run, in order.
+"""Traces: the events of a run or dry run, in order."""
 
-Belongs here: records, their text, diagrams and JSON, and the digest for comparing runs.
-Does not belong here: events of a live system (see `effactor.events`); reports of failures that the
-simulator found (`effactor_interpreters.simulation.reports`).
-"""
+from effactor.traces._canonical import digest
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
+
+__all__ = ["Trace", "TraceRecord", "digest"]

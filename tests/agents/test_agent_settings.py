@@ -9,15 +9,8 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import (
-    Actor,
-    ActorRef,
-    MailboxFull,
-    MemoryMailbox,
-    OneForOneStrategy,
-    SupervisorStrategy,
-    Timeout,
-)
+from effactor import Actor, ActorRef, MailboxFull, MemoryMailbox, OneForOneStrategy, Timeout
+from effactor.actors import SupervisorStrategy
 from effactor.agents import AgentActor, AgentSystem, Assignment, Task
 from effactor.flow import agent
 from effactor.interpreters import ActorSystem

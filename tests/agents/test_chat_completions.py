@@ -17,9 +17,9 @@ from typing import Any
 import pytest
 from endpoints import STREAMED, event, served
 
+import effactor.agents._answers as answers
 from effactor.agents import AgentSystem, ChatCompletions, ChatMessage, ModelAgent
 from effactor.errors import ModelFailed
-from effactor_interpreters.agents.models import answers
 
 HELLO = [ChatMessage("system", "Be kind."), ChatMessage("user", "Grüße")]
 

@@ -10,11 +10,12 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import AskTimeout, BranchesFailed, Timeout
+from effactor import AskTimeout, Timeout
 from effactor.agents import AgentActor, AgentSystem
-from effactor.flow import agent, pure
+from effactor.errors import BranchesFailed
+from effactor.flow import QuorumResult, agent, pure
 from effactor.interpreters import ActorSystem, simulate
-from effactor.moa import Directed, LayerOutput, MoASystem, QuorumResult, moa_layer, moa_tree
+from effactor.moa import Directed, LayerOutput, MoASystem, moa_layer, moa_tree
 
 
 class Says(AgentActor[Any, str]):

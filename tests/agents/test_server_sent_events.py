@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from effactor_interpreters.agents.models.server_sent_events import ServerSentEvents
+from effactor.agents._server_sent_events import ServerSentEvents
 
 
 @pytest.mark.parametrize(

@@ -194,7 +194,7 @@ def test_version_and_help(shell: Shell) -> None:
 
 def test_help_loads_no_interpreter(shell: Shell) -> None:
     script = (
-        "import sys; from effactor_interpreters.command_line.main import main; main(['--help']); "
+        "import sys; from effactor.cli._main import main; main(['--help']); "
         "sys.exit('asyncio' in sys.modules or 'effactor_interpreters.runtime' in sys.modules)"
     )
     assert started(shell, "-c", script).returncode == 0

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from effactor_interpreters.command_line.main import cli
+from effactor.cli._main import cli
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from typing_extensions import override
 
 from conformance.recording import LiveRecording, Occurrence
+from effactor._quoting import quoted
 from effactor.errors import EffactorError
-from effactor.programs.program import Program
-from effactor.traces.canonical import canonical
-from effactor.traces.quoting import quoted
+from effactor.programs._program import Program
+from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import conditions_of
 from effactor_interpreters.simulation.choices.tape import Following
@@ -40,7 +40,7 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.faults.budget import Faults
+    from effactor.faults._budget import Faults
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.events.ordering import Order

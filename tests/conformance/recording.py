@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from typing_extensions import override
 
 from effactor import events
-from effactor.traces.canonical import canonical
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from effactor import Deferred, Queue, Semaphore, pure
-from effactor.programs.operations.operation import Operation
-from effactor.programs.program import Program
+from effactor import pure
+from effactor.coordination import Deferred, Queue, Semaphore
+from effactor.programs._operation import Operation
+from effactor.programs._program import Program
 
 HANDLES: list[Any] = [Queue(), Deferred(), Semaphore(1)]
 

@@ -4,22 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from effactor import (
-    Deadlock,
-    Deferred,
-    Do,
-    FailedWith,
-    Program,
-    Queue,
-    Semaphore,
-    Succeeded,
-    fail,
-    program,
-    pure,
-    run_free,
-)
+from effactor import Deadlock, Do, FailedWith, Program, Succeeded, fail, program, pure, run_free
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.interpreters import dry_run
-from effactor.programs.concurrency.zip import zip_
+from effactor.programs._zip import zip_
 
 
 @program

@@ -11,7 +11,6 @@ from typing import Any, Generic, TypeVar
 import pytest
 
 from effactor import (
-    ActorNotFound,
     ActorRef,
     AskTimeout,
     Died,
@@ -20,7 +19,6 @@ from effactor import (
     FailedWith,
     HandlerFailed,
     Message,
-    MissingAnswer,
     Program,
     Succeeded,
     fail,
@@ -33,7 +31,8 @@ from effactor import (
     perform,
     pure,
 )
-from effactor.programs import operations as ops
+from effactor import programs as ops
+from effactor.errors import ActorNotFound, MissingAnswer
 from effactor_interpreters.dry_run.interpreter import dry_run
 
 T = TypeVar("T")

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import FailedWith, MissingAnswer, Succeeded, fail
+from effactor import FailedWith, Succeeded, fail
 from effactor.agents import AgentActor, Task, TaskResult
+from effactor.errors import MissingAnswer
 from effactor.flow import agent, at_least, broadcast, race
 from effactor.interpreters import dry_run
 

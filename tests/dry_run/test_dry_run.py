@@ -14,7 +14,6 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorSystem,
     AskFailed,
@@ -22,13 +21,10 @@ from effactor import (
     Do,
     Effect,
     FailedWith,
-    Livelock,
     Message,
-    MissingAnswer,
     Program,
     Succeeded,
     VirtualActorRegistry,
-    VirtualId,
     catch,
     fail,
     free_ask,
@@ -49,8 +45,10 @@ from effactor import (
     program,
     pure,
 )
-from effactor.traces.canonical import digest
-from effactor.traces.record import TraceRecord
+from effactor.actors import VirtualId
+from effactor.errors import ActorNotFound, Livelock, MissingAnswer
+from effactor.traces._canonical import digest
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.dry_run import recorder
 from effactor_interpreters.dry_run.interpreter import dry_run
 

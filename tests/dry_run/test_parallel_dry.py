@@ -14,26 +14,21 @@ import pytest
 
 from effactor import (
     ActorRef,
-    BranchesFailed,
     Deadlock,
     Died,
     Do,
     Effect,
-    Exit,
     FailedWith,
     Message,
     Program,
-    Quorum,
     Succeeded,
     Timeout,
     at_least,
     fail,
-    first_success,
     free_ask,
     free_sleep,
     gather,
     handle,
-    never,
     perform,
     program,
     pure,
@@ -42,8 +37,10 @@ from effactor import (
     traverse,
     zip_,
 )
+from effactor.errors import BranchesFailed
 from effactor.interpreters import dry_run, step
-from effactor.programs.operations.environment import Sleep
+from effactor.programs import Exit, Quorum, first_success, never
+from effactor.programs._environment import Sleep
 
 
 @dataclass(frozen=True)

@@ -6,22 +6,12 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from effactor import (
-    ActorRef,
-    Do,
-    Message,
-    Succeeded,
-    free_now,
-    free_sleep,
-    program,
-    schedule_once,
-    stash,
-    unstash_all,
-)
+from effactor import ActorRef, Do, Message, Succeeded, free_now, free_sleep, program
 from effactor.interpreters import dry_run
-from effactor.programs.operations.mailbox import UnstashAll
-from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce
-from effactor.traces.canonical import digest
+from effactor.programs import schedule_once, stash, unstash_all
+from effactor.programs._mailbox import UnstashAll
+from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce
+from effactor.traces._canonical import digest
 
 
 @dataclass(frozen=True)

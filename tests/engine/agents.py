@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from effactor.engine import (
+from effactor.compat.autogen import (
     AgentId,
     LocalAgentEngine,
     MessageContext,

@@ -12,8 +12,9 @@ from engine.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, r
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import ActorStopped, Middleware, MiddlewareContext, Next
-from effactor.engine import (
+from effactor import ActorStopped, Middleware
+from effactor.actors import MiddlewareContext, Next
+from effactor.compat.autogen import (
     AgentId,
     CancellationToken,
     Delivery,

@@ -22,7 +22,9 @@ def test_an_example_of_the_engine_runs(
     module = ModuleType("example")
     vars(module)["simulate"] = simulate
     monkeypatch.setitem(sys.modules, "example", module)
-    code = EXAMPLES[number].replace("from agentopera.core import", "from effactor.engine import")
+    code = EXAMPLES[number].replace(
+        "from agentopera.core import", "from effactor.compat.autogen import"
+    )
     code = code.replace("asyncio.run(main())", how)
     exec(compile(code, "<example>", "exec"), vars(module))  # noqa: S102 - code of this folder
     assert capsys.readouterr().out == "Received message: Hello, world!\n"

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.engine import (
+from effactor.compat.autogen import (
     AgentId,
     AgentInstantiationContext,
     AgentType,
@@ -28,7 +28,7 @@ from effactor.engine import (
     message_handler,
     rpc,
 )
-from effactor.engine.subscriptions import recipients
+from effactor.compat.autogen._subscriptions import recipients
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,7 +14,7 @@ from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor import ActorStopped
-from effactor.engine import (
+from effactor.compat.autogen import (
     AgentEngine,
     AgentId,
     AgentInstantiationContext,

@@ -10,7 +10,7 @@ from engine.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, r
 from worlds import World, in_one_of_each
 
 from effactor import Unhandled
-from effactor.engine import (
+from effactor.compat.autogen import (
     AgentId,
     DefaultTopicId,
     LocalAgentEngine,

@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.trace import SpanKind
 from worlds import World, in_one_of_each
 
-from effactor.engine import (
+from effactor.compat.autogen import (
     EVENT_LOGGER_NAME,
     AgentId,
     LocalAgentEngine,

@@ -9,7 +9,7 @@ import pytest
 from engine.agents import ONE, Note, Quick, Recorder, engine_with
 
 from effactor import ActorStopped
-from effactor.engine import LocalAgentEngine, MessageChannel, TopicSubscription
+from effactor.compat.autogen import LocalAgentEngine, MessageChannel, TopicSubscription
 from effactor.interpreters import explore
 
 

@@ -15,6 +15,7 @@ from flows import flows
 from hypothesis import given
 from hypothesis import strategies as st
 
+from effactor._quoting import quoted
 from effactor.agents import AgentActor
 from effactor.flow import (
     BadFlow,
@@ -27,10 +28,9 @@ from effactor.flow import (
     to_json,
     to_yaml,
 )
-from effactor.flow.arguments import is_agent
-from effactor.flow.serialization.data import is_list, is_mapping
-from effactor.flow.serialization.json_yaml import check_text
-from effactor.traces.quoting import quoted
+from effactor.flow._arguments import is_agent
+from effactor.flow._serialization.data import is_list, is_mapping
+from effactor.flow._serialization.json_yaml import check_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,7 +12,7 @@ from flows import F, G, f, g, is_even, onward, same
 
 from effactor import exponential, flow, recurs
 from effactor.flow import from_dict
-from effactor.flow.serialization.steps import STEPS
+from effactor.flow._step_table import STEPS
 
 GUIDE: Final = Path(__file__).parents[2] / "docs" / "agents" / "flows-as-yaml.md"
 ROWS: Final = re.findall(r"(?m)^\| `(.+)` \| `(.+)` \|$", GUIDE.read_text(encoding="utf-8"))

@@ -15,25 +15,20 @@ from returns.result import Failure, Result, Success
 
 from effactor import (
     Effect,
-    MissingAnswer,
-    Needs,
     Program,
     Succeeded,
-    UnhandledEffect,
     fail,
     free_call,
-    from_io_result,
-    from_maybe,
     from_result,
     handle,
     on,
     perform,
-    provide,
     pure,
     run_free,
-    service,
 )
+from effactor.errors import MissingAnswer, UnhandledEffect
 from effactor.interpreters import dry_run
+from effactor.programs import Needs, from_io_result, from_maybe, provide, service
 
 
 @dataclass(frozen=True)

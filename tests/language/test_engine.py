@@ -15,9 +15,7 @@ from effactor import (
     Do,
     Effect,
     Failed,
-    NoInterpreter,
     Program,
-    UnhandledEffect,
     fail,
     free_ask,
     free_now,
@@ -27,8 +25,9 @@ from effactor import (
     program,
     pure,
 )
+from effactor import programs as operations
+from effactor.errors import NoInterpreter, UnhandledEffect
 from effactor.interpreters import run_free
-from effactor.programs import operations
 
 if TYPE_CHECKING:
     from collections.abc import Callable

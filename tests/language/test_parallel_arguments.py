@@ -10,18 +10,8 @@ from typing import Any
 
 import pytest
 
-from effactor import (
-    Do,
-    Program,
-    at_least,
-    first_success,
-    gather,
-    program,
-    pure,
-    race,
-    traverse,
-    zip_,
-)
+from effactor import Do, Program, at_least, gather, program, pure, race, traverse, zip_
+from effactor.programs import first_success
 
 # Wrong calls, and the type checkers need not say so again: tests/typing does.
 p: Any = pure(1)

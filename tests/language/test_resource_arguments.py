@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from effactor import Do, Program, acquire_release, bracket, program, pure, scoped
+from effactor import Do, Program, bracket, program, pure, scoped
+from effactor.programs import acquire_release
 
 # Wrong calls, and the type checkers need not say so again: tests/typing does.
 p: Any = pure(1)

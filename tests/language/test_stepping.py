@@ -24,18 +24,17 @@ from effactor import (
     free_sleep,
     gather,
     handle,
-    never,
     perform,
     program,
     pure,
     race,
-    step,
     zip_,
 )
-from effactor.interpreters import Request, Stepping
-from effactor.programs.operations.environment import Sleep
-from effactor.programs.operations.operation import Operation
-from effactor.programs.operations.sending import Ask
+from effactor.interpreters import Request, Stepping, step
+from effactor.programs import never
+from effactor.programs._environment import Sleep
+from effactor.programs._operation import Operation
+from effactor.programs._sending import Ask
 
 ref: ActorRef[Any] = ActorRef.at("/a")
 

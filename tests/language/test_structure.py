@@ -26,7 +26,6 @@ from effactor import (
     FailedWith,
     Free,
     Program,
-    Quorum,
     Succeeded,
     catch,
     fail,
@@ -51,6 +50,7 @@ from effactor import (
     zip_,
 )
 from effactor.interpreters import run_free
+from effactor.programs import Quorum
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -187,7 +187,7 @@ def test_a_block_that_cannot_be_imported_says_so_when_pickled() -> None:
 
 @given(st.text("/ab", max_size=6), st.integers(0, 3), st.integers(0, 3))
 def test_refs_are_values(text: str, one: int, two: int) -> None:
-    from effactor.actors.ref import Unbound
+    from effactor.actors._ref import Unbound
 
     path = f"/{text}"
     a: ActorRef[Any] = ActorRef(path, one, Unbound(path))
@@ -205,7 +205,7 @@ def test_a_bad_path_is_refused(path: Any) -> None:
 
 def test_a_ref_that_is_only_an_address_says_how_to_bind_it() -> None:
     for use in (lambda: ref.ask("m"), lambda: ref.tell_nowait("m"), lambda: ref.is_alive):
-        with pytest.raises(effactor.UnboundRef, match=r"await system.get_actor\(\'/a\'\)"):
+        with pytest.raises(effactor.errors.UnboundRef, match=r"await system.get_actor\(\'/a\'\)"):
             use()
 
 

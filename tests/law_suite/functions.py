@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
 from typing_extensions import override
 
-from effactor import Died, Exit, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
+from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
+from effactor.programs import Exit
 from law_suite.effects import Add, Broken, Take, Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor import Fiber
+    from effactor.programs import Fiber
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
 

@@ -17,14 +17,12 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from hypothesis import strategies as st
 
 from effactor import (
-    acquire_release,
     bracket,
     catch,
     fail,
     free_sleep,
     gather,
     handle,
-    never,
     on,
     perform,
     pure,
@@ -33,6 +31,7 @@ from effactor import (
     traverse,
     zip_,
 )
+from effactor.programs import acquire_release, never
 from law_suite.blocks import binding, catching, finishing, in_turn, recovering
 from law_suite.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
 from law_suite.functions import (

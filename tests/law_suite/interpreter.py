@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Protocol
 from typing_extensions import TypeVar
 
 if TYPE_CHECKING:
-    from effactor.programs.exits import Exit
-    from effactor.programs.program import Program
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
 
 A = TypeVar("A")
 E = TypeVar("E")

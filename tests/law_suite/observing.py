@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs.structure import a_program
+from effactor import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs import Exit
+from effactor.programs._structure import a_program
 from law_suite.comparing import comparable
 from law_suite.effects import Add, Ledger, Take
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor import gather, never, pure
+from effactor import gather, pure
+from effactor.programs import never
 
 if TYPE_CHECKING:
     from law_suite.functions import AnyProgram

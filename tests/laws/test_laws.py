@@ -13,15 +13,8 @@ from law_suite.law import Law
 from law_suite.suite import program_laws
 from worlds import ONE_OF_EACH
 
-from effactor import (
-    Exit,
-    Program,
-    free_call,
-    free_log,
-    free_now,
-    free_random,
-    free_self,
-)
+from effactor import Program, free_call, free_log, free_now, free_random, free_self
+from effactor.programs import Exit
 
 if TYPE_CHECKING:
     from worlds import World

@@ -17,7 +17,7 @@ import pytest
 from typing_extensions import override
 
 HERE = Path(__file__).parent
-ENGINE = "effactor_interpreters.runtime.engine."
+ENGINE = "effactor_interpreters.fibers."
 
 
 @dataclass(frozen=True)
@@ -247,28 +247,28 @@ MUTANTS = [
     Mutant(
         "retry is off by one",
         "schedules",
-        "effactor.schedules.basic",
+        "effactor.schedules._basic",
         "return Decision(0.0, state - 1) if state else None",
         "return Decision(0.0, state - 1) if state > 1 else None",
     ),
     Mutant(
         "a delay is not waited for",
         "schedules",
-        "effactor.programs.control_flow.retries",
+        "effactor.programs._retries",
         "if delay > 0 else program",
         "if delay > 1 else program",
     ),
     Mutant(
         "tap changes the answer",
         "monad",
-        "effactor.programs.program",
+        "effactor.programs._program",
         "return FlatMap(self.function(answer), Always(Pure(answer)))",
         "return self.function(answer)",
     ),
     Mutant(
         "pickle turns arguments round",
         "values",
-        "effactor.programs.structure",
+        "effactor.programs._structure",
         "tuple(restored(inside) for inside in value)",
         "tuple(restored(inside) for inside in value[::-1])",
     ),

@@ -14,20 +14,10 @@ from law_suite.generating import programs
 from law_suite.observing import Observation, assert_equivalent, observe
 from law_suite.suite import program_laws
 
-from effactor import (
-    Died,
-    Exit,
-    FailedWith,
-    Program,
-    Succeeded,
-    fail,
-    free_call,
-    perform,
-    pure,
-    step,
-)
-from effactor.interpreters import simulate
-from effactor.programs.operations.environment import Sleep
+from effactor import Died, FailedWith, Program, Succeeded, fail, free_call, perform, pure
+from effactor.interpreters import simulate, step
+from effactor.programs import Exit
+from effactor.programs._environment import Sleep
 
 AnyProgram = Program[Any, Any, Any]
 GROUPS = {

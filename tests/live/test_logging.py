@@ -18,13 +18,13 @@ from effactor import (
     ActorRef,
     ActorSystem,
     AskTimeout,
-    CancellationToken,
     SendOptions,
     free_sleep,
     free_tell,
     handler,
 )
-from effactor.interpreters import LoggingMiddleware
+from effactor.actors import CancellationToken
+from effactor.middleware import LoggingMiddleware
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

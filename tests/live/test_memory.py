@@ -12,18 +12,10 @@ import pytest
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import (
-    Actor,
-    ActorRef,
-    CancellationToken,
-    MemoryMailbox,
-    SendOptions,
-    free_ask,
-    handler,
-    pool,
-    stash,
-)
+from effactor import Actor, ActorRef, MemoryMailbox, SendOptions, free_ask, handler, pool
+from effactor.actors import CancellationToken
 from effactor.interpreters import ActorSystem, VirtualActorRegistry
+from effactor.programs import stash
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

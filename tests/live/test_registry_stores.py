@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorSystem, RegistryStore, VirtualActorRegistry, VirtualId
+from effactor import Actor, ActorSystem, RegistryStore, VirtualActorRegistry
+from effactor.actors import VirtualId
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, SQLiteRegistryStore, simulate
 from effactor_interpreters.runtime.virtual import sqlite

@@ -10,8 +10,8 @@ from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor import Actor, ActorSystem
+from effactor.compat.messaging import AgentMessage, AgentResponse, EventBus, NotFoundError
 from effactor.interpreters import Simulation, explore
-from effactor.messaging import AgentMessage, AgentResponse, EventBus, NotFoundError
 
 MESSAGE = AgentMessage("created", {"id": 7}, correlation_id="c")
 

@@ -12,9 +12,10 @@ from foreign_code import blocks, run_awaiting
 from pydantic import BaseModel
 from worlds import World
 
-import effactor.messaging
-from effactor import ActorSystem, Priority
-from effactor.messaging import (
+import effactor.compat.messaging
+from effactor import ActorSystem
+from effactor.actors import Priority
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     AsyncAgentProtocol,
@@ -53,7 +54,10 @@ class Listener:
 def presupposed() -> dict[str, Any]:
     """Return the names that the guide uses and does not define."""
     return {
-        **{name: getattr(effactor.messaging, name) for name in effactor.messaging.__all__},
+        **{
+            name: getattr(effactor.compat.messaging, name)
+            for name in effactor.compat.messaging.__all__
+        },
         "asyncio": asyncio,
         "uuid4": uuid4,
         "Callable": Callable,

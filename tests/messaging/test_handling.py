@@ -9,8 +9,7 @@ from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor import ActorSystem
-from effactor.interpreters import explore
-from effactor.messaging import (
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     BaseAsyncAgent,
@@ -18,6 +17,7 @@ from effactor.messaging import (
     process_batch,
     process_with_limit,
 )
+from effactor.interpreters import explore
 
 
 class Doubles(BaseAsyncAgent):

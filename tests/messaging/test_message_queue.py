@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from worlds import World
 
 from effactor import ActorSystem
+from effactor.compat.messaging import AsyncMessageQueue, QueueMessage
 from effactor.interpreters import simulate
-from effactor.messaging import AsyncMessageQueue, QueueMessage
 
 
 @given(st.lists(st.integers(0, 2), max_size=12), st.integers(0, 3), st.integers(0, 2**32))

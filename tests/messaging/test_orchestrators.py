@@ -9,9 +9,9 @@ import pytest
 from typing_extensions import TypeVar, override
 from worlds import World, in_one_of_each
 
-from effactor import ActorSystem, Priority
-from effactor.interpreters import explore
-from effactor.messaging import (
+from effactor import ActorSystem
+from effactor.actors import Priority
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     AsyncOrchestrator,
@@ -20,6 +20,7 @@ from effactor.messaging import (
     QueuedOrchestrator,
     handle_with_timeout,
 )
+from effactor.interpreters import explore
 
 Orchestrator = TypeVar("Orchestrator", bound=AsyncOrchestrator)
 

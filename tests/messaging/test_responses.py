@@ -7,9 +7,9 @@ from typing import Any, cast
 
 import pytest
 
-import effactor.messaging
-from effactor import Priority
-from effactor.messaging import AgentError, AgentMessage, AgentResponse, NotFoundError
+import effactor.compat.messaging
+from effactor.actors import Priority
+from effactor.compat.messaging import AgentError, AgentMessage, AgentResponse, NotFoundError
 
 
 def test_a_message_names_itself_and_its_conversation() -> None:
@@ -54,8 +54,8 @@ def test_a_bare_number_is_no_priority() -> None:
 
 
 def test_every_name_is_there_and_no_other() -> None:
-    names = dir(effactor.messaging)
-    assert all(getattr(effactor.messaging, name) is not None for name in names)
+    names = dir(effactor.compat.messaging)
+    assert all(getattr(effactor.compat.messaging, name) is not None for name in names)
     other = "ActorSystem"
     with pytest.raises(AttributeError, match="has no attribute 'ActorSystem'"):
-        getattr(effactor.messaging, other)
+        getattr(effactor.compat.messaging, other)

@@ -15,13 +15,13 @@ from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
-    CancellationToken,
     Message,
     SendOptions,
     free_ask,
     free_lookup,
     handler,
 )
+from effactor.actors import CancellationToken
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,

@@ -11,16 +11,11 @@ from unittest.mock import ANY
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_tell, stash
+from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, SendOptions, free_tell
 from effactor.errors import AskLost, Deadlock, MailboxFull, Unencodable
-from effactor.interpreters import (
-    RedisMailbox,
-    RedisModel,
-    SkipRepeats,
-    VirtualActorRegistry,
-    simulate,
-)
-from effactor.mailboxes import MemoryMailbox
+from effactor.interpreters import RedisMailbox, RedisModel, VirtualActorRegistry, simulate
+from effactor.middleware import SkipRepeats
+from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

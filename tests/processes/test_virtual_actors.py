@@ -108,7 +108,7 @@ def test_it_needs_a_broker_that_reaches_other_processes(world: World) -> None:
 def test_a_script_names_its_actors_as_those_who_import_it_do(tmp_path: Path) -> None:
     (tmp_path / "carts.py").write_text("""
 from effactor import Actor
-from effactor.actors.virtual.ids import name_of
+from effactor.actors._ids import name_of
 
 class Cart(Actor[int]):
     def on_receive(self, message):

@@ -46,8 +46,8 @@ from effactor.interpreters import simulate
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor import Exit
     from effactor.interpreters import Simulation
+    from effactor.programs import Exit
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
 EXAMPLES = scaled(5)

@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor import Program, Schedule, exponential, fail, fixed, free_call, recurs, spaced
+from effactor import Program, exponential, fail, free_call, programs, recurs, spaced
 from effactor.interpreters import run_free
-from effactor.programs import operations
+from effactor.schedules import Schedule, fixed
 
 AnySchedule: TypeAlias = Schedule[Any]
 
@@ -189,7 +189,7 @@ class Clock:
     def now(self, _operation: Any) -> datetime:
         return datetime(2000, 1, 1, tzinfo=UTC) + timedelta(seconds=self.elapsed)
 
-    def sleep(self, operation: operations.Sleep) -> None:
+    def sleep(self, operation: programs.Sleep) -> None:
         assert operation.seconds > 0
         self.waited.append(operation.seconds)
         self.elapsed += operation.seconds
@@ -209,10 +209,10 @@ def test_what_is_listed_is_what_is_waited(retried: bool, a: Any, world: Circumst
     run_free(
         again.attempt(),
         {
-            operations.Now: clock.now,
-            operations.Random: lambda _: 0.5,
-            operations.Sleep: clock.sleep,
-            operations.Call: clock.call,
+            programs.Now: clock.now,
+            programs.Random: lambda _: 0.5,
+            programs.Sleep: clock.sleep,
+            programs.Call: clock.call,
         },
     )
     world.chances = [0.5] * ROUNDS

@@ -14,8 +14,9 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import Schedule, exponential, fixed, recurs, spaced
-from effactor.schedules.schedule import Decision
+from effactor import exponential, recurs, spaced
+from effactor.schedules import Schedule, fixed
+from effactor.schedules._schedule import Decision
 
 
 def is_busy(failure: str) -> bool:

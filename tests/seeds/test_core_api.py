@@ -23,14 +23,12 @@ from effactor import (
     Mailbox,
     MemoryMailbox,
     Middleware,
-    MiddlewareContext,
-    Next,
     OneForOneStrategy,
     StopMode,
     StopPolicy,
-    SupervisorStrategy,
     ThreadedMailbox,
 )
+from effactor.actors import MiddlewareContext, Next, SupervisorStrategy
 from effactor.interpreters import ActorSystem
 
 _TABLE = Path(__file__).with_name("core_api.txt").read_text(encoding="utf-8")

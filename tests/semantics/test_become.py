@@ -16,10 +16,8 @@ from effactor import (
     Actor,
     Do,
     Message,
-    Priority,
     Program,
     Unhandled,
-    become,
     fail,
     free_ask,
     free_sleep,
@@ -27,11 +25,10 @@ from effactor import (
     handler,
     program,
     pure,
-    stash,
-    unbecome,
-    unstash_all,
 )
+from effactor.actors import Priority
 from effactor.interpreters import ActorSystem, Simulation, dry_run, explore, simulate
+from effactor.programs import become, stash, unbecome, unstash_all
 
 log: list[Any] = []
 

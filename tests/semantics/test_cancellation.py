@@ -15,9 +15,7 @@ from worlds import World
 from effactor import (
     Actor,
     ActorRef,
-    AskCancelled,
     AskTimeout,
-    CancellationToken,
     MemoryMailbox,
     Message,
     SendOptions,
@@ -26,6 +24,8 @@ from effactor import (
     free_tell,
     handler,
 )
+from effactor.actors import CancellationToken
+from effactor.errors import AskCancelled
 from effactor.interpreters import ActorSystem
 
 LOG: list[Any] = []

@@ -15,9 +15,7 @@ from effactor import (
     ActorRef,
     ActorStopped,
     AfterMessage,
-    AskCancelled,
     AskTimeout,
-    CancellationToken,
     Deadlock,
     Directive,
     Do,
@@ -29,7 +27,6 @@ from effactor import (
     SendOptions,
     StopPolicy,
     Terminated,
-    become,
     events,
     free_ask,
     free_sleep,
@@ -40,11 +37,12 @@ from effactor import (
     pool,
     program,
     pure,
-    stash,
-    unstash_all,
 )
-from effactor.actors.settings.spawn_options import Props
+from effactor.actors import CancellationToken
+from effactor.actors._spawn_options import Props
+from effactor.errors import AskCancelled
 from effactor.interpreters import ActorSystem, explore
+from effactor.programs import become, stash, unstash_all
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

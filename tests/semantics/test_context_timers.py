@@ -10,7 +10,8 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorRef, ActorStopped, Cancellable, Message, handler
+from effactor import Actor, ActorRef, ActorStopped, Message, handler
+from effactor.actors import Cancellable
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 

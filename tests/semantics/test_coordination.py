@@ -17,14 +17,11 @@ from effactor import (
     Actor,
     ActorSystem,
     Deadlock,
-    Deferred,
     Died,
     Do,
     FailedWith,
     Message,
     Program,
-    Queue,
-    Semaphore,
     Succeeded,
     fail,
     free_ask,
@@ -34,9 +31,10 @@ from effactor import (
     program,
     pure,
 )
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.interpreters import Simulation, simulate
-from effactor.programs.concurrency.race import race
-from effactor.programs.concurrency.zip import zip_
+from effactor.programs._race import race
+from effactor.programs._zip import zip_
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 A = TypeVar("A")

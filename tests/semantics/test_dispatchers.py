@@ -22,11 +22,10 @@ from effactor import (
     free_sleep,
     handler,
     pure,
-    stash,
-    unstash_all,
 )
 from effactor.events import Started
 from effactor.interpreters import ActorSystem
+from effactor.programs import stash, unstash_all
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

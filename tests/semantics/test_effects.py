@@ -21,7 +21,6 @@ from effactor import (
     FailedWith,
     Message,
     Program,
-    UnhandledEffect,
     fail,
     free_ask,
     free_call,
@@ -32,11 +31,11 @@ from effactor import (
     on,
     perform,
     program,
-    provide,
     pure,
-    service,
 )
+from effactor.errors import UnhandledEffect
 from effactor.interpreters import ActorSystem
+from effactor.programs import provide, service
 
 
 @dataclass(frozen=True)

@@ -18,10 +18,8 @@ from effactor import (
     ActorRef,
     AskTimeout,
     Do,
-    Envelope,
     MemoryMailbox,
     Message,
-    Priority,
     Program,
     SendOptions,
     free_ask,
@@ -31,12 +29,11 @@ from effactor import (
     handler,
     program,
     pure,
-    schedule_once,
-    stash,
-    unstash_all,
 )
-from effactor.actors.handlers.envelope_use import reads_envelopes
+from effactor.actors import Envelope, Priority
+from effactor.actors._envelope_use import reads_envelopes
 from effactor.interpreters import ActorSystem
+from effactor.programs import schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 

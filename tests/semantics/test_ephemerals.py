@@ -20,7 +20,6 @@ from effactor import (
     Message,
     Program,
     fail,
-    first_success,
     free_ask,
     free_sleep,
     gather,
@@ -28,6 +27,7 @@ from effactor import (
     race,
 )
 from effactor.interpreters import ActorSystem, dry_run, explore, simulate, step
+from effactor.programs import first_success
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

@@ -28,14 +28,10 @@ from effactor import (
     Middleware,
     Unhandled,
     free_ask,
-    free_ask_stream,
     free_tell,
     handler,
     pool,
     program,
-    schedule_once,
-    stash,
-    unstash_all,
 )
 from effactor.events import (
     DeadLetter,
@@ -52,6 +48,7 @@ from effactor.events import (
     SystemEvent,
 )
 from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import free_ask_stream, schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.system.actor_system import system_of
 

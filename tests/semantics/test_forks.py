@@ -17,17 +17,13 @@ from effactor import (
     Actor,
     ActorRef,
     Deadlock,
-    Deferred,
     Died,
     Do,
     Effect,
     FailedWith,
-    Fiber,
-    FiberInterrupted,
     Interrupted,
     Message,
     Program,
-    Semaphore,
     Succeeded,
     fail,
     free_ask,
@@ -38,12 +34,13 @@ from effactor import (
     gather,
     handle,
     handler,
-    never,
     perform,
     program,
     pure,
     scoped,
 )
+from effactor.coordination import Deferred, Semaphore
+from effactor.errors import FiberInterrupted
 from effactor.interpreters import (
     ActorSystem,
     Simulation,
@@ -53,6 +50,7 @@ from effactor.interpreters import (
     run_free,
     simulate,
 )
+from effactor.programs import Fiber, never
 
 if TYPE_CHECKING:
     from collections.abc import Callable

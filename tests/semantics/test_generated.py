@@ -23,13 +23,11 @@ from effactor import (
     AskFailed,
     Died,
     Do,
-    Exit,
     FailedWith,
     Interrupted,
     Message,
     Program,
     Succeeded,
-    acquire_release,
     bracket,
     fail,
     free_ask,
@@ -42,17 +40,16 @@ from effactor import (
     free_tell,
     gather,
     handler,
-    never,
     program,
     pure,
     race,
     scoped,
-    step,
     traverse,
     zip_,
 )
-from effactor.interpreters import dry_run, simulate
-from effactor.programs import operations as ops
+from effactor import programs as ops
+from effactor.interpreters import dry_run, simulate, step
+from effactor.programs import Exit, acquire_release, never
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

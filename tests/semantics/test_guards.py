@@ -25,10 +25,9 @@ from effactor import (
     free_sleep,
     handler,
     program,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import ActorSystem, explore
+from effactor.programs import stash, unstash_all
 
 log: list[Any] = []
 

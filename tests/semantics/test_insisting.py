@@ -10,18 +10,9 @@ from typing import Any
 import pytest
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorStopped,
-    AskCancelled,
-    CancellationToken,
-    Do,
-    Message,
-    SendOptions,
-    free_call,
-    handler,
-    program,
-)
+from effactor import Actor, ActorStopped, Do, Message, SendOptions, free_call, handler, program
+from effactor.actors import CancellationToken
+from effactor.errors import AskCancelled
 from effactor.interpreters import ActorSystem
 
 log: list[str] = []

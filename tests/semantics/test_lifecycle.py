@@ -13,7 +13,6 @@ from worlds import ImpatientLoop, World, in_one_world
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorStopped,
     AskFailed,
     Deadlock,
@@ -22,7 +21,6 @@ from effactor import (
     HandlerFailed,
     MemoryMailbox,
     Message,
-    NameTaken,
     OneForOneStrategy,
     Timeout,
     events,
@@ -37,6 +35,7 @@ from effactor import (
     handler,
     program,
 )
+from effactor.errors import ActorNotFound, NameTaken
 from effactor.interpreters import ActorSystem
 from effactor_interpreters.runtime.system.actor_system import system_of
 

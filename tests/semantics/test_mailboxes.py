@@ -19,15 +19,12 @@ from effactor import (
     AskTimeout,
     Deadlock,
     FastMailbox,
-    Full,
-    Inbox,
     Mailbox,
     MailboxFull,
     MemoryMailbox,
     Message,
     MessageDropped,
     Program,
-    Queued,
     SendOptions,
     ThreadedMailbox,
     free_ask,
@@ -38,13 +35,12 @@ from effactor import (
     handler,
     pool,
     race,
-    schedule_once,
-    stash,
-    unstash_all,
 )
-from effactor.actors.ref import binding_of
+from effactor.actors import Full, Inbox, Queued
+from effactor.actors._ref import binding_of
 from effactor.events import DeadLetter
 from effactor.interpreters import ActorSystem
+from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -24,8 +24,6 @@ from effactor import (
     Message,
     MessageDropped,
     Middleware,
-    MiddlewareContext,
-    Next,
     OneForOneStrategy,
     Program,
     Unhandled,
@@ -33,10 +31,10 @@ from effactor import (
     free_ask,
     free_spawn,
     handler,
-    stash,
-    unstash_all,
 )
+from effactor.actors import MiddlewareContext, Next
 from effactor.interpreters import ActorSystem
+from effactor.programs import stash, unstash_all
 
 
 @dataclass(frozen=True)

@@ -14,9 +14,7 @@ from worlds import World
 from effactor import (
     Actor,
     ActorRef,
-    AskCancelled,
     AskTimeout,
-    CancellationToken,
     MemoryMailbox,
     Message,
     MessageDropped,
@@ -29,17 +27,18 @@ from effactor import (
     handler,
     recurs,
     spaced,
-    stash,
-    unstash_all,
 )
-from effactor.interpreters import (
-    ActorSystem,
+from effactor.actors import CancellationToken
+from effactor.errors import AskCancelled
+from effactor.interpreters import ActorSystem
+from effactor.middleware import (
     LoggingMiddleware,
     RateLimitMiddleware,
     RetryMiddleware,
     TimingMiddleware,
 )
-from effactor_interpreters.runtime.middleware.timing import _Counts  # pyright: ignore[reportPrivateUsage]
+from effactor.middleware._timing import _Counts  # pyright: ignore[reportPrivateUsage]
+from effactor.programs import stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

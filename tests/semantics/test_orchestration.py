@@ -12,18 +12,9 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import (
-    Actor,
-    ActorNotFound,
-    ActorRef,
-    ActorStopped,
-    AskTimeout,
-    Deadlock,
-    Message,
-    NameTaken,
-    RestForOneStrategy,
-    handler,
-)
+from effactor import Actor, ActorRef, ActorStopped, AskTimeout, Deadlock, Message, handler
+from effactor.actors import RestForOneStrategy
+from effactor.errors import ActorNotFound, NameTaken
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -24,20 +24,16 @@ from effactor import (
     Actor,
     ActorRef,
     AskFailed,
-    BranchesFailed,
     Died,
     Do,
     Effect,
-    Exit,
     Failed,
     FailedWith,
     Message,
     Program,
-    Quorum,
     Succeeded,
     at_least,
     fail,
-    first_success,
     free_ask,
     free_call,
     free_self,
@@ -46,7 +42,6 @@ from effactor import (
     gather,
     handle,
     handler,
-    never,
     perform,
     program,
     pure,
@@ -54,7 +49,9 @@ from effactor import (
     traverse,
     zip_,
 )
+from effactor.errors import BranchesFailed
 from effactor.interpreters import ActorSystem
+from effactor.programs import Exit, Quorum, first_success, never
 
 log: list[Any] = []
 

@@ -11,7 +11,6 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
     AfterIdle,
@@ -30,6 +29,7 @@ from effactor import (
     handler,
     pool,
 )
+from effactor.errors import ActorNotFound
 from effactor.interpreters import ActorSystem, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -21,13 +21,11 @@ from effactor import (
     Died,
     Do,
     Effect,
-    Exit,
     Failed,
     FailedWith,
     Message,
     Program,
     Succeeded,
-    UnhandledEffect,
     catch,
     fail,
     free_ask,
@@ -45,7 +43,9 @@ from effactor import (
     program,
     pure,
 )
+from effactor.errors import UnhandledEffect
 from effactor.interpreters import ActorSystem
+from effactor.programs import Exit
 
 log: list[Any] = []
 

@@ -26,7 +26,6 @@ from effactor import (
     FailedWith,
     Program,
     Succeeded,
-    acquire_release,
     bracket,
     fail,
     free_call,
@@ -34,7 +33,6 @@ from effactor import (
     gather,
     handle,
     handler,
-    never,
     perform,
     program,
     pure,
@@ -43,7 +41,8 @@ from effactor import (
     zip_,
 )
 from effactor.interpreters import ActorSystem, run_free
-from effactor.programs.control_flow.resources import Bracket
+from effactor.programs import acquire_release, never
+from effactor.programs._resources import Bracket
 
 log: list[Any] = []
 

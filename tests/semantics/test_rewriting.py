@@ -39,8 +39,8 @@ from effactor import (
 )
 from effactor.errors import NoInterpreter
 from effactor.interpreters import ActorSystem, dry_run, step
-from effactor.programs.control_flow.resources import acquire_release, scoped
-from effactor.programs.operations import Ask, AskEphemeral, Call, Operation, Sleep, Stop, Tell
+from effactor.programs import Ask, AskEphemeral, Call, Operation, Sleep, Stop, Tell
+from effactor.programs._resources import acquire_release, scoped
 from effactor.streams import stream_of
 
 

@@ -14,7 +14,6 @@ from effactor import (
     ActorRef,
     Do,
     Program,
-    acquire_release,
     fail,
     free_call,
     free_lookup,
@@ -22,12 +21,12 @@ from effactor import (
     free_spawn,
     gather,
     handler,
-    never,
     program,
     pure,
     scoped,
 )
 from effactor.interpreters import ActorSystem
+from effactor.programs import acquire_release, never
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[str] = []

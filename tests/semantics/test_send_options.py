@@ -11,22 +11,11 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskCancelled,
-    BranchesFailed,
-    CancellationToken,
-    Envelope,
-    Message,
-    SendOptions,
-    StopMode,
-    free_ask,
-    free_ask_stream,
-    free_tell,
-    handler,
-)
+from effactor import Actor, ActorRef, Message, SendOptions, StopMode, free_ask, free_tell, handler
+from effactor.actors import CancellationToken, Envelope
+from effactor.errors import AskCancelled, BranchesFailed
 from effactor.interpreters import ActorSystem, VirtualActorRegistry
+from effactor.programs import free_ask_stream
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 

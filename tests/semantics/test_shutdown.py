@@ -19,17 +19,14 @@ from effactor import (
     HandlerFailed,
     Message,
     Middleware,
-    NameTaken,
-    ShutdownMode,
-    SpawnOptions,
     Unhandled,
-    When,
     free_ask,
     free_call,
     free_sleep,
     handler,
-    stash,
 )
+from effactor.actors import ShutdownMode, SpawnOptions, When
+from effactor.errors import NameTaken
 from effactor.interpreters import (
     ActorSystem,
     Simulation,
@@ -37,6 +34,7 @@ from effactor.interpreters import (
     explore,
     simulate,
 )
+from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []

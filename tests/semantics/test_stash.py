@@ -30,13 +30,12 @@ from effactor import (
     handler,
     program,
     pure,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
-from effactor.programs.concurrency.fork import Fiber
-from effactor.programs.concurrency.parallel import gather
-from effactor.programs.concurrency.race import race
+from effactor.programs import stash, unstash_all
+from effactor.programs._fork import Fiber
+from effactor.programs._parallel import gather
+from effactor.programs._race import race
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []

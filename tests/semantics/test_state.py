@@ -13,22 +13,21 @@ from worlds import World, in_one_world
 
 from effactor import (
     Actor,
-    ActorNotFound,
     Do,
     HandlerFailed,
-    Inbox,
     Mailbox,
     MemoryMailbox,
     Message,
     SendOptions,
     ThreadedMailbox,
-    UnknownActors,
     free_call,
     free_sleep,
     handler,
     pool,
     program,
 )
+from effactor.actors import Inbox
+from effactor.errors import ActorNotFound, UnknownActors
 from effactor.interpreters import ActorSystem, Simulation, explore
 
 log: list[Any] = []

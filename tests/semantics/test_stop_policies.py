@@ -19,8 +19,6 @@ from effactor import (
     MemoryMailbox,
     Message,
     Middleware,
-    MiddlewareContext,
-    Next,
     Program,
     StopMode,
     StopPolicy,
@@ -29,10 +27,10 @@ from effactor import (
     free_spawn,
     handler,
     pool,
-    stash,
-    unstash_all,
 )
+from effactor.actors import MiddlewareContext, Next
 from effactor.interpreters import ActorSystem
+from effactor.programs import stash, unstash_all
 
 LOG: list[str] = []
 

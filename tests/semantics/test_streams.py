@@ -13,14 +13,11 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
     ActorSystem,
-    AskCancelled,
     AskLost,
     AskTimeout,
-    CancellationToken,
     Deadlock,
     Do,
     HandlerFailed,
@@ -30,7 +27,6 @@ from effactor import (
     Middleware,
     SendOptions,
     free_ask,
-    free_ask_stream,
     free_sleep,
     gather,
     handler,
@@ -39,7 +35,10 @@ from effactor import (
     race,
     scoped,
 )
+from effactor.actors import CancellationToken
+from effactor.errors import ActorNotFound, AskCancelled
 from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.programs import free_ask_stream
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

@@ -15,7 +15,6 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorStopped,
     AllForOneStrategy,
     AskTimeout,
@@ -25,8 +24,6 @@ from effactor import (
     MemoryMailbox,
     Message,
     OneForOneStrategy,
-    RestForOneStrategy,
-    SupervisorStrategy,
     exponential,
     free_sleep,
     handler,
@@ -35,6 +32,8 @@ from effactor import (
     recurs,
     spaced,
 )
+from effactor.actors import RestForOneStrategy, SupervisorStrategy
+from effactor.errors import ActorNotFound
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 

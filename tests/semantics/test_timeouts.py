@@ -27,7 +27,6 @@ from effactor import (
     Died,
     Directive,
     Do,
-    Exit,
     FailedWith,
     HandlerFailed,
     Message,
@@ -35,7 +34,6 @@ from effactor import (
     Program,
     Succeeded,
     Timeout,
-    acquire_release,
     bracket,
     catch,
     fail,
@@ -44,7 +42,6 @@ from effactor import (
     free_sleep,
     gather,
     handler,
-    never,
     program,
     pure,
     race,
@@ -52,7 +49,9 @@ from effactor import (
     scoped,
     zip_,
 )
-from effactor.interpreters import ActorSystem, RetryMiddleware
+from effactor.interpreters import ActorSystem
+from effactor.middleware import RetryMiddleware
+from effactor.programs import Exit, acquire_release, never
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []

@@ -17,16 +17,15 @@ from effactor import (
     Do,
     Message,
     Program,
-    Timer,
     free_self,
     free_sleep,
     free_tell,
     handler,
     program,
-    schedule_once,
 )
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
-from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce
+from effactor.programs import Timer, schedule_once
+from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []

@@ -20,14 +20,10 @@ from effactor import (
     Died,
     Do,
     Effect,
-    Livelock,
     Message,
     Program,
-    Schedule,
-    every,
     exponential,
     fail,
-    fixed,
     free_ask,
     free_call,
     free_sleep,
@@ -35,13 +31,16 @@ from effactor import (
     handler,
     perform,
     program,
+    programs,
     pure,
     recurs,
     run_free,
     spaced,
 )
+from effactor.errors import Livelock
 from effactor.interpreters import ActorSystem, dry_run
-from effactor.programs import operations
+from effactor.programs import every
+from effactor.schedules import Schedule, fixed
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -357,7 +356,7 @@ def without_waiting() -> dict[type[Any], Callable[[Any], Any]]:
     """Answer each operation at once, and note it."""
     day = [datetime(2000, 1, 1, tzinfo=UTC)]
 
-    def sleep(operation: operations.Sleep) -> None:
+    def sleep(operation: programs.Sleep) -> None:
         log.append(operation.seconds)
         day[0] += timedelta(seconds=operation.seconds)
 
@@ -369,7 +368,7 @@ def without_waiting() -> dict[type[Any], Callable[[Any], Any]]:
         log.append("chance")
         return 0.5
 
-    return {operations.Sleep: sleep, operations.Now: now, operations.Random: chance}
+    return {programs.Sleep: sleep, programs.Now: now, programs.Random: chance}
 
 
 @pytest.mark.parametrize(
@@ -402,7 +401,7 @@ def test_only_what_the_schedule_needs_is_asked_of_the_world(
 def test_a_clock_that_is_set_back_stops_no_schedule() -> None:
     days = iter([datetime(2000, 1, 9, tzinfo=UTC) - timedelta(hours=n) for n in range(20)])
     handlers = without_waiting()
-    handlers[operations.Now] = lambda _: next(days)
+    handlers[programs.Now] = lambda _: next(days)
     run_free(pure(1).repeat(fixed(10).up_to(60)), handlers)
     assert log == [10] * 6
 
@@ -411,9 +410,9 @@ def test_a_clock_that_is_set_back_stops_no_schedule() -> None:
 def test_thousands_of_rounds_leave_nothing_behind() -> None:
     day = datetime(2000, 1, 1, tzinfo=UTC)
     handlers: dict[type[Any], Callable[[Any], Any]] = {
-        operations.Now: lambda _: day,
-        operations.Random: lambda _: 0.5,
-        operations.Sleep: lambda _: None,
+        programs.Now: lambda _: day,
+        programs.Random: lambda _: 0.5,
+        programs.Sleep: lambda _: None,
     }
     schedule = exponential(1, factor=1, jitter=0.5).up_to(1e12)
 

@@ -26,10 +26,9 @@ from effactor import (
     free_ask,
     handler,
     pool,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import trace_messages
+from effactor.programs import stash, unstash_all
 
 
 class Traced:

@@ -21,9 +21,7 @@ from effactor import (
     ActorSystem,
     AfterIdle,
     AllForOneStrategy,
-    AskCancelled,
     AskTimeout,
-    CancellationToken,
     Deadlock,
     Directive,
     Do,
@@ -31,28 +29,32 @@ from effactor import (
     HandlerFailed,
     MailboxFull,
     MemoryMailbox,
-    MemoryRegistryStore,
     Message,
     OneForOneStrategy,
     RegistryStore,
-    RestForOneStrategy,
     SendOptions,
     StopMode,
     StopPolicy,
-    SupervisorStrategy,
     VirtualActorRegistry,
-    VirtualId,
     handler,
     program,
     spaced,
-    stash,
 )
+from effactor.actors import (
+    CancellationToken,
+    MemoryRegistryStore,
+    RestForOneStrategy,
+    SupervisorStrategy,
+    VirtualId,
+)
+from effactor.errors import AskCancelled
+from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
 
-    from effactor.actors.ref import StopManner
+    from effactor.actors._ref import StopManner
 
 
 log: list[Any] = []

@@ -28,11 +28,10 @@ from effactor import (
     free_watch,
     handler,
     program,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import ActorSystem, Simulation, dry_run, explore, simulate
-from effactor.programs.operations.lifecycle import Unwatch, Watch
+from effactor.programs import stash, unstash_all
+from effactor.programs._lifecycle import Unwatch, Watch
 
 heard: list[Any] = []
 

@@ -12,17 +12,17 @@ from worlds import World, in_one_world
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
+    MemoryMailbox,
     Message,
     StopMode,
     StopPolicy,
     free_ask,
     handler,
 )
+from effactor.errors import ActorNotFound
 from effactor.interpreters import ActorSystem
-from effactor.mailboxes import MemoryMailbox
 
 log: list[Any] = []
 

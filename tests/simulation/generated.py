@@ -10,17 +10,12 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
-    Deferred,
     Do,
     MemoryMailbox,
     Message,
     Program,
-    Queue,
-    Semaphore,
     Terminated,
-    Timer,
     free_ask,
     free_call,
     free_join,
@@ -38,10 +33,10 @@ from effactor import (
     program,
     pure,
     race,
-    schedule_once,
-    stash,
-    unstash_all,
 )
+from effactor.coordination import Deferred, Queue, Semaphore
+from effactor.errors import ActorNotFound
+from effactor.programs import Timer, schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.simulation import Simulation

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from simulation.generated import generated
 
 from benchmarks.actorbugs.shrinking import AIM, Shrunk, by_result, share, shrunk
-from effactor import Violation
+from effactor.errors import Violation
 from effactor.interpreters import explore
 
 if TYPE_CHECKING:

@@ -8,18 +8,8 @@ import pytest
 from simulation.faults.programs import Account, Add, Get, Set
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    ActorRef,
-    BadToken,
-    Do,
-    NonDeterminism,
-    Violation,
-    free_ask,
-    free_log,
-    free_tell,
-    program,
-)
+from effactor import Actor, ActorRef, Do, NonDeterminism, free_ask, free_log, free_tell, program
+from effactor.errors import BadToken, Violation
 from effactor.interpreters import Faults, explore, replay
 from effactor_interpreters.simulation.choices.token import decode
 

@@ -35,6 +35,7 @@ from effactor import (
     program,
     race,
 )
+from effactor._quoting import quoted
 from effactor.faults import drop
 from effactor.interpreters import (
     ActorSystem,
@@ -43,7 +44,6 @@ from effactor.interpreters import (
     replay,
     simulate,
 )
-from effactor.traces.quoting import quoted
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
 

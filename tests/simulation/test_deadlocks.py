@@ -9,12 +9,9 @@ from effactor import (
     Actor,
     ActorRef,
     AskFailed,
-    Deferred,
     Do,
     MemoryMailbox,
     Message,
-    Queue,
-    Semaphore,
     free_ask,
     free_sleep,
     free_tell,
@@ -23,6 +20,7 @@ from effactor import (
     program,
     pure,
 )
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import Deadlock
 from effactor.interpreters import explore, simulate
 

@@ -16,7 +16,6 @@ from effactor import (
     Actor,
     AskTimeout,
     Do,
-    Livelock,
     Message,
     free_ask,
     free_call,
@@ -27,6 +26,7 @@ from effactor import (
     program,
     pure,
 )
+from effactor.errors import Livelock
 from effactor.events import SystemEvent
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
 

@@ -9,19 +9,9 @@ from typing import TYPE_CHECKING, Any, Literal
 import pytest
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    ActorRef,
-    Deferred,
-    Do,
-    Message,
-    free_ask,
-    free_sleep,
-    free_tell,
-    handler,
-    program,
-)
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.consistency import models
+from effactor.coordination import Deferred
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.interpreters import Faults, explore, simulate
 

@@ -12,18 +12,10 @@ from simulation.rarities import measured, rare
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
 from benchmarks.actorbugs.shrinking import share
-from effactor import (
-    Deadlock,
-    Do,
-    Livelock,
-    Violation,
-    buggify,
-    free_sleep,
-    free_tell,
-    gather,
-    program,
-)
+from effactor import Deadlock, Do, free_sleep, free_tell, gather, program
+from effactor.errors import Livelock, Violation
 from effactor.interpreters import Faults, explore, replay
+from effactor.programs import buggify
 from effactor_interpreters.simulation.exploration import trials
 from effactor_interpreters.simulation.shrinking import shrink as shrinking
 

@@ -14,7 +14,6 @@ from effactor import (
     ActorStopped,
     AskFailed,
     AskTimeout,
-    CancellationToken,
     MailboxFull,
     MemoryMailbox,
     Message,
@@ -24,13 +23,15 @@ from effactor import (
     free_tell,
     handler,
 )
-from effactor.actors.settings.mailboxes import Order, Overflow
+from effactor.actors import CancellationToken
+from effactor.actors._mailboxes import Order, Overflow
 from effactor.interpreters import Simulation, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor import ActorRef, StopManner
+    from effactor import ActorRef
+    from effactor.actors import StopManner
 
 PRODUCERS = 3
 MESSAGES = 4

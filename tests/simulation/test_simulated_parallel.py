@@ -16,7 +16,6 @@ from effactor import (
     Deadlock,
     Do,
     FailedWith,
-    Fiber,
     Message,
     Program,
     free_ask,
@@ -26,13 +25,13 @@ from effactor import (
     free_tell,
     gather,
     handler,
-    never,
     program,
     pure,
     race,
     zip_,
 )
 from effactor.interpreters import Simulation, explore, replay, simulate
+from effactor.programs import Fiber, never
 
 
 @dataclass(frozen=True)

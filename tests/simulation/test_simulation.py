@@ -23,19 +23,15 @@ from typing_extensions import override
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
     AskFailed,
     AskTimeout,
-    BadToken,
     Deadlock,
     Do,
     EscapedEffect,
-    Livelock,
     Message,
     NonDeterminism,
-    Violation,
     free_ask,
     free_call,
     free_now,
@@ -48,6 +44,7 @@ from effactor import (
     pure,
     race,
 )
+from effactor.errors import ActorNotFound, BadToken, Livelock, Violation
 from effactor.interpreters import ActorSystem, Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:

@@ -14,8 +14,6 @@ from races import Counter, Get, Set
 from effactor import (
     Actor,
     Deadlock,
-    Livelock,
-    Semaphore,
     free_ask,
     free_sleep,
     free_stop,
@@ -24,6 +22,8 @@ from effactor import (
     pure,
     race,
 )
+from effactor.coordination import Semaphore
+from effactor.errors import Livelock
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -19,8 +19,6 @@ from effactor import (
     MemoryMailbox,
     Message,
     Program,
-    Queue,
-    every,
     free_ask,
     free_join,
     free_now,
@@ -31,7 +29,9 @@ from effactor import (
     program,
     race,
 )
+from effactor.coordination import Queue
 from effactor.interpreters import explore, replay
+from effactor.programs import every
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -18,17 +18,16 @@ from typing_extensions import override
 from effactor import (
     Actor,
     ActorRef,
-    BadToken,
     Do,
     EffactorError,
     NonDeterminism,
-    Violation,
     free_ask,
     free_tell,
     program,
 )
+from effactor.errors import BadToken, Violation
 from effactor.faults import crash
-from effactor.faults.fault import RECORDED
+from effactor.faults._fault import RECORDED
 from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.choices.script import Deviation, Place, RecordedFault, Script
 from effactor_interpreters.simulation.choices.token import PREFIX, Recording, decode

@@ -10,17 +10,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    Directive,
-    MemoryMailbox,
-    Message,
-    OneForOneStrategy,
-    SupervisorStrategy,
-    Unhandled,
-    handler,
-)
+from effactor import Actor, Directive, MemoryMailbox, Message, OneForOneStrategy, Unhandled, handler
 from effactor import faults as planned
+from effactor.actors import SupervisorStrategy
 from effactor.errors import MessageChanged
 from effactor.interpreters import Faults, explore, simulate
 

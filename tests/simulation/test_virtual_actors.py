@@ -18,12 +18,11 @@ from effactor import (
     ActorStopped,
     AfterIdle,
     MemoryMailbox,
-    MemoryRegistryStore,
     RegistryStore,
     StopPolicy,
     VirtualActorRegistry,
-    VirtualId,
 )
+from effactor.actors import MemoryRegistryStore, VirtualId
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor import free_call, free_sleep, pure
-from effactor.interpreters import ActorSystem
+from effactor.interpreters import ActorSystem, MemoryBroker
 from effactor.streams import Stream, received, stream_of
-from effactor.topics import MemoryBroker, Subscription, topic
+from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

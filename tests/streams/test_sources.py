@@ -13,10 +13,10 @@ from watched_sources import Watched
 from worlds import Live, in_one_of_each, in_one_world
 
 from effactor import Actor, Message, free_call, free_sleep, handler, pure, streams
-from effactor.agents import AgentActor
+from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import ChannelClosed, ChannelFull
-from effactor.interpreters import ActorSystem, AgentSystem
-from effactor.streams import Channel, Stream, every, received, replies, stream_of
+from effactor.interpreters import ActorSystem, Channel
+from effactor.streams import Stream, every, received, replies, stream_of
 from effactor.topics import topic
 
 if TYPE_CHECKING:

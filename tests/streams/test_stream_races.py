@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor import Timeout, free_sleep, pure
-from effactor.interpreters import explore
-from effactor.streams import Channel, received, stream_of
+from effactor.interpreters import Channel, explore
+from effactor.streams import received, stream_of
 from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:

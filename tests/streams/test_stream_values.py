@@ -10,7 +10,7 @@ import pytest
 
 from effactor import free_log, pure
 from effactor.interpreters import dry_run
-from effactor.programs.exits import Succeeded
+from effactor.programs._exits import Succeeded
 from effactor.streams import Stream, every, received, stream_of
 from effactor.topics import Subscription, topic
 

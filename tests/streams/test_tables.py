@@ -12,13 +12,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
-from effactor.interpreters import ActorSystem, explore
-from effactor.streams.joins import Both
-from effactor.streams.windows import hopping, tumbling
-from effactor.topics import MemoryBroker, topic
-from effactor_interpreters.apps.app import App
-from effactor_interpreters.apps.changes import Changes
-from effactor_interpreters.apps.tables import Tables
+from effactor.interpreters import ActorSystem, MemoryBroker, explore
+from effactor.stream_agents._app import App
+from effactor.stream_agents._changes import Changes
+from effactor.stream_agents._tables import Tables
+from effactor.streams._joins import Both
+from effactor.streams._windows import hopping, tumbling
+from effactor.topics import topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.system import System
 

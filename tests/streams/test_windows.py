@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.streams.windows import hopping, moment, tumbling
+from effactor.streams._windows import hopping, moment, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -28,16 +28,8 @@ from typing_extensions import override
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, MemoryMailbox, handler, pool
-from effactor.interpreters import ActorSystem, RedisModel
-from effactor.topics import (
-    Encoded,
-    MemoryBroker,
-    RedisBroker,
-    Subscription,
-    free_subscribe,
-    free_unsubscribe,
-    topic,
-)
+from effactor.interpreters import ActorSystem, MemoryBroker, RedisBroker, RedisModel
+from effactor.topics import Encoded, Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.brokers.memory import GroupMember
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -26,8 +26,8 @@ from typing_extensions import override
 
 from effactor import ActorRef
 from effactor.errors import Undecodable, Unencodable
-from effactor.topics.codecs import Codec, Encoded
-from effactor.traces.canonical import canonical
+from effactor.topics._codecs import Codec, Encoded
+from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
     from collections.abc import Callable

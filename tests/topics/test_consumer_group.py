@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from typing_extensions import override
 
-from effactor.topics.consumer_group import ConsumerGroup
+from effactor.topics._consumer_group import ConsumerGroup
 
 if TYPE_CHECKING:
-    from effactor.topics.consumer_group import Assigned
+    from effactor.topics._consumer_group import Assigned
 
 LEASE = 10.0
 numbers = st.integers(0, 5)

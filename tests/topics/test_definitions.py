@@ -13,9 +13,8 @@ from hypothesis import strategies as st
 from typing_extensions import override
 
 from effactor import Actor, ActorRef, ActorSystem, handler
-from effactor.interpreters import dry_run
+from effactor.interpreters import MemoryBroker, dry_run
 from effactor.topics import (
-    MemoryBroker,
     Prefix,
     Subscription,
     free_publish,

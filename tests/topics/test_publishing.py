@@ -24,9 +24,8 @@ from effactor import (
     pool,
     program,
 )
-from effactor.interpreters import ActorSystem
+from effactor.interpreters import ActorSystem, MemoryBroker
 from effactor.topics import (
-    MemoryBroker,
     Prefix,
     Subscription,
     free_publish,

@@ -18,8 +18,9 @@ from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor import Actor, ActorRef, streams
-from effactor.interpreters import ActorSystem, App, RedisMailbox, RedisModel
-from effactor.topics import Codec, RedisBroker, Subscription, topic
+from effactor.interpreters import ActorSystem, RedisBroker, RedisMailbox, RedisModel
+from effactor.stream_agents import App
+from effactor.topics import Codec, Subscription, topic
 from effactor_interpreters.brokers.redis.lag import lag
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.interpreters import RedisModel
-from effactor.topics import RedisBroker, Subscription, topic
+from effactor.interpreters import RedisBroker, RedisModel
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

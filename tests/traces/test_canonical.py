@@ -24,10 +24,10 @@ from returns.result import Failure, Success
 from typing_extensions import override
 
 from effactor import ActorRef, HandlerFailed, Message, free_ask, program, pure
-from effactor.programs.do import Do
-from effactor.traces.canonical import canonical, digest
-from effactor.traces.record import TraceRecord
-from effactor.traces.trace import Trace
+from effactor.programs._do import Do
+from effactor.traces._canonical import canonical, digest
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
 
 
 @dataclass(frozen=True)
@@ -261,8 +261,8 @@ def test_more_text_is_in_the_digest() -> None:
 DIGESTING = """
 from dataclasses import dataclass
 from effactor import free_ask, ActorRef
-from effactor.traces.canonical import canonical, digest
-from effactor.traces.record import TraceRecord
+from effactor.traces._canonical import canonical, digest
+from effactor.traces._record import TraceRecord
 class Silent: pass
 @dataclass(frozen=True)
 class Tags:

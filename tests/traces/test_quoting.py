@@ -11,9 +11,9 @@ import pytest
 from pydantic import BaseModel, Field
 from typing_extensions import override
 
-from effactor.traces.canonical import canonical
-from effactor.traces.quoting import error_text, quoted
-from effactor.traces.wording import brief
+from effactor._quoting import error_text, quoted
+from effactor.traces._canonical import canonical
+from effactor.traces._wording import brief
 
 
 @dataclass

@@ -34,12 +34,12 @@ from effactor import (
     free_call,
     free_log,
 )
-from effactor.traces.as_json import jsonable
-from effactor.traces.mermaid import escaped, to_mermaid
-from effactor.traces.quoting import one_line
-from effactor.traces.record import Kind, TraceRecord
-from effactor.traces.trace import Trace
-from effactor.traces.wording import sentence, shown
+from effactor._quoting import one_line
+from effactor.traces._as_json import jsonable
+from effactor.traces._mermaid import escaped, to_mermaid
+from effactor.traces._record import Kind, TraceRecord
+from effactor.traces._trace import Trace
+from effactor.traces._wording import sentence, shown
 
 
 @dataclass(frozen=True)
@@ -378,8 +378,8 @@ def test_equal_traces_give_equal_json() -> None:
 
 
 SHOWING = """
-from effactor.traces.record import TraceRecord
-from effactor.traces.trace import Trace
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
 class Silent: pass
 subject = [{"x", "y", "z"}, Silent(), frozenset("abcdefgh")]
 trace = Trace((TraceRecord(1, "tell", "/a", "/b", subject),))

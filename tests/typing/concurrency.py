@@ -5,7 +5,8 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import assert_type
 
-from effactor import Actor, ActorRef, Message, Pool, handler, pool
+from effactor import Actor, ActorRef, Message, handler, pool
+from effactor.actors import Pool
 from effactor.interpreters import ActorSystem
 
 

@@ -7,17 +7,8 @@ from typing import Never, assert_type
 from rows import Sql
 from vocabulary import NoStock
 
-from effactor import (
-    Deferred,
-    Do,
-    Program,
-    Queue,
-    Semaphore,
-    fail,
-    perform,
-    program,
-    pure,
-)
+from effactor import Do, Program, fail, perform, program, pure
+from effactor.coordination import Deferred, Queue, Semaphore
 
 queue: Queue[int] = Queue(capacity=3)
 assert_type(Queue[str](2, "priority", name="jobs"), Queue[str])

@@ -8,7 +8,8 @@ from typing import Annotated, assert_type
 
 from vocabulary import Get, Inc, NoStock, Reserve
 
-from effactor import Actor, Do, Message, Priority, Program, fail, handler, program, pure
+from effactor import Actor, Do, Message, Program, fail, handler, program, pure
+from effactor.actors import Priority
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, assert_type
 
-from effactor.engine import (
+from effactor.compat.autogen import (
     Agent,
     AgentEngine,
     AgentId,
@@ -21,7 +21,7 @@ from effactor.engine import (
     message_handler,
     rpc,
 )
-from effactor.messaging import (
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     AsyncAgentProtocol,

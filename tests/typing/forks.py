@@ -11,20 +11,18 @@ from effactor import (
     AskFailed,
     Do,
     Effect,
-    Exit,
-    Fiber,
     Program,
     Timeout,
     fail,
     free_ask,
     gather,
     handle,
-    never,
     perform,
     program,
     pure,
     scoped,
 )
+from effactor.programs import Exit, Fiber, never
 
 
 @dataclass(frozen=True)

@@ -17,8 +17,8 @@ from effactor import (
     perform,
     pure,
 )
-from effactor.interpreters import ActorSystem
-from effactor.streams import Channel, Stream, every, received, replies, stream_of
+from effactor.interpreters import ActorSystem, Channel
+from effactor.streams import Stream, every, received, replies, stream_of
 from effactor.topics import Subscription, topic
 
 

@@ -12,12 +12,12 @@ from effactor import (
     ActorSystem,
     Program,
     Terminated,
-    When,
     free_ask,
     free_unwatch,
     free_watch,
     handler,
 )
+from effactor.actors import When
 
 watching = [assert_type(free_watch(counter), Program[None, Never])]
 watching = [assert_type(free_unwatch(counter), Program[None, Never])]

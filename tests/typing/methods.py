@@ -14,7 +14,6 @@ from effactor import (
     AskFailed,
     Died,
     Do,
-    Exit,
     FailedWith,
     Free,
     Interrupted,
@@ -25,12 +24,11 @@ from effactor import (
     free_ask,
     free_call,
     free_log,
-    from_io_result,
-    from_maybe,
     from_result,
     program,
     pure,
 )
+from effactor.programs import Exit, from_io_result, from_maybe
 
 get = free_ask(counter, Get())
 reserve = free_ask(shop, Reserve("tea"))

@@ -12,15 +12,10 @@ from effactor import (
     ActorRef,
     AfterIdle,
     AskFailed,
-    CancellationToken,
-    Envelope,
     FastMailbox,
-    Inbox,
     Mailbox,
     MemoryMailbox,
     Middleware,
-    MiddlewareContext,
-    Next,
     Program,
     SendOptions,
     StopMode,
@@ -31,8 +26,9 @@ from effactor import (
     handler,
     recurs,
 )
-from effactor.interpreters import (
-    ActorSystem,
+from effactor.actors import CancellationToken, Envelope, Inbox, MiddlewareContext, Next
+from effactor.interpreters import ActorSystem
+from effactor.middleware import (
     LoggingMiddleware,
     RateLimitMiddleware,
     RetryMiddleware,

@@ -7,7 +7,8 @@ from typing import Any, assert_type
 
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem, Cancellable, Message, SendOptions, handler
+from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler
+from effactor.actors import Cancellable
 
 
 @dataclass(frozen=True)

@@ -9,22 +9,16 @@ from vocabulary import Declined, Get, NoStock, Pay, Reserve, counter, shop
 
 from effactor import (
     AskFailed,
-    BranchesFailed,
     Do,
     Effect,
-    Exit,
-    Fiber,
     Program,
-    Quorum,
     Timeout,
     at_least,
     fail,
-    first_success,
     free_ask,
     free_sleep,
     gather,
     handle,
-    never,
     perform,
     program,
     pure,
@@ -32,6 +26,8 @@ from effactor import (
     traverse,
     zip_,
 )
+from effactor.errors import BranchesFailed
+from effactor.programs import Exit, Fiber, Quorum, first_success, never
 
 
 @dataclass(frozen=True)

@@ -12,19 +12,18 @@ from effactor import (
     Do,
     Effect,
     Program,
-    acquire_release,
     bracket,
     fail,
     free_ask,
     free_log,
     free_sleep,
     handle,
-    never,
     perform,
     program,
     pure,
     scoped,
 )
+from effactor.programs import acquire_release, never
 
 
 @dataclass(frozen=True)

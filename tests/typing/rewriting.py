@@ -3,7 +3,7 @@
 from typing import Any, Never, assert_type
 
 from effactor import Effect, Program, Timeout, handle, on, perform
-from effactor.programs.operations import Ask, Operation, Sleep, Tell
+from effactor.programs import Ask, Operation, Sleep, Tell
 
 
 class Sql(Effect[str]):

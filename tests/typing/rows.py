@@ -12,7 +12,6 @@ from effactor import (
     AskFailed,
     Do,
     Effect,
-    Handling,
     Program,
     fail,
     free_ask,
@@ -23,6 +22,7 @@ from effactor import (
     pure,
     run_free,
 )
+from effactor.programs import Handling
 
 
 @dataclass(frozen=True)

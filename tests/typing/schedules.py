@@ -11,17 +11,16 @@ from effactor import (
     AskFailed,
     Effect,
     Program,
-    Schedule,
-    every,
     exponential,
     fail,
-    fixed,
     free_ask,
     perform,
     pure,
     recurs,
     spaced,
 )
+from effactor.programs import every
+from effactor.schedules import Schedule, fixed
 
 
 @dataclass(frozen=True)

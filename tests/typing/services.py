@@ -8,21 +8,8 @@ from typing import Generic, Never, Protocol, assert_type
 
 from typing_extensions import TypeVar, override
 
-from effactor import (
-    ActorSystem,
-    Do,
-    Effect,
-    Handling,
-    Needs,
-    Program,
-    handle,
-    on,
-    perform,
-    program,
-    provide,
-    run_free,
-    service,
-)
+from effactor import ActorSystem, Do, Effect, Program, handle, on, perform, program, run_free
+from effactor.programs import Handling, Needs, provide, service
 
 T = TypeVar("T")
 

@@ -14,16 +14,15 @@ from effactor import (
     Do,
     Message,
     Program,
-    Replies,
-    ReplyIterator,
     VirtualActorRegistry,
-    free_ask_stream,
     handler,
     program,
     pure,
 )
+from effactor.actors import ReplyIterator
 from effactor.events import HandlerRaised, Replied, SystemEvent
 from effactor.interpreters import ActorSystem
+from effactor.programs import Replies, free_ask_stream
 
 
 class TornPage(Exception):

@@ -5,7 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_type
 
-from effactor.streams import App, Stream, stream_of, tumbling
+from effactor.stream_agents import App, tumbling
+from effactor.streams import Stream, stream_of
 
 names, ages = stream_of(["Ada"]), stream_of([36])
 both = names & ages

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any, assert_type
 
-from effactor import Actor, ActorRef, ActorSystem, AskFailed, Exit, Program, handler
+from effactor import Actor, ActorRef, ActorSystem, AskFailed, Program, handler
+from effactor.programs import Exit
 from effactor.topics import (
     Subscription,
     Topic,

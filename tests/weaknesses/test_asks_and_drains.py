@@ -17,25 +17,21 @@ from worlds import World
 
 from effactor import (
     Actor,
-    ActorNotFound,
     ActorRef,
     ActorStopped,
-    AskCancelled,
     AskFailed,
     AskTimeout,
-    CancellationToken,
     HandlerFailed,
     Message,
     MessageDropped,
     Middleware,
-    MiddlewareContext,
-    NameTaken,
-    Next,
     SendOptions,
     Unhandled,
     free_ask,
     handler,
 )
+from effactor.actors import CancellationToken, MiddlewareContext, Next
+from effactor.errors import ActorNotFound, AskCancelled, NameTaken
 from effactor.interpreters import ActorSystem
 
 log: list[str] = []

@@ -18,9 +18,7 @@ from effactor import (
     Actor,
     ActorRef,
     ActorStopped,
-    AskCancelled,
     AskTimeout,
-    CancellationToken,
     Deadlock,
     HandlerFailed,
     Message,
@@ -32,6 +30,8 @@ from effactor import (
     handler,
     race,
 )
+from effactor.actors import CancellationToken
+from effactor.errors import AskCancelled
 from effactor.interpreters import ActorSystem
 
 log: list[str] = []

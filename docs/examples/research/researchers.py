@@ -9,8 +9,7 @@ from typing_extensions import override
 
 from corpus import Corpus, Passage
 from effactor.agents import AgentActor, AgentCard, LanguageModel, ModelAgent, Task
-from effactor.errors import LoopExhausted
-from effactor.flow import Continue, Done
+from effactor.flow import Continue, Done, LoopExhausted
 from stand_in import StandIn
 
 

@@ -5,8 +5,8 @@ import sys
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 
-from effactor.streams import App, Record, StreamT, tumbling
-from effactor.topics import MemoryBroker
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT, tumbling
 from transfers import Payment, Transfer, a_day
 
 

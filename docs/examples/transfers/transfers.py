@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from random import Random
 
-from effactor.streams import Record
+from effactor.stream_agents import Record
 from effactor.topics import Encoded
 
 DAY = 86_400  # seconds

@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor.arguments import count
-from effactor.topics.broker import Batch, Broker
-from effactor.topics.consumer_group import Assigned, ConsumerGroup
+from effactor._arguments import count
+from effactor.topics._broker import Batch, Broker
+from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor.topics.broker import Listener, Output
-    from effactor.topics.subscription import Subscription
-    from effactor.topics.topic import Key, Topic
+    from effactor.topics._broker import Listener, Output
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Key, Topic
 
 
 @final

@@ -6,11 +6,11 @@ import inspect
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs.operations.environment import Call
-from effactor.programs.program import Fail, Pure
-from effactor.programs.structure import is_program
-from effactor.traces.quoting import class_of, quoted
-from effactor_interpreters.runtime.engine.fibers.signals import Abandoned
+from effactor._quoting import class_of, quoted
+from effactor.programs._environment import Call
+from effactor.programs._program import Fail, Pure
+from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.signals import Abandoned
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

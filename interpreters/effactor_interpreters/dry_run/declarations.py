@@ -7,8 +7,8 @@ from collections.abc import Awaitable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs.effects.effect import Effect
-from effactor.type_hints import arguments_of
+from effactor._type_hints import arguments_of
+from effactor.programs._effect import Effect
 
 if TYPE_CHECKING:
     from collections.abc import Callable

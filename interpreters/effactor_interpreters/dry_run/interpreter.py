@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs.effects.effect import Effect
-from effactor.programs.names import name_of
-from effactor.programs.program import Handle, Program
-from effactor.programs.structure import a_program
-from effactor.traces.quoting import quoted
-from effactor.traces.trace import Trace
+from effactor._quoting import quoted
+from effactor.programs._effect import Effect
+from effactor.programs._names import name_of
+from effactor.programs._program import Handle, Program
+from effactor.programs._structure import a_program
+from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.dry_run.recorder import Recorder
-from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-from effactor_interpreters.runtime.engine.fibers.signals import Abandoned
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.signals import Abandoned
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

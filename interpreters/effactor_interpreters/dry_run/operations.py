@@ -11,9 +11,12 @@ from uuid import UUID
 
 from returns.maybe import Maybe, Nothing, Some
 
-from effactor.actors.messages.message import TaskMessage, declared
-from effactor.actors.ref import ActorRef
-from effactor.coordination.deferred import DeferredGet
+from effactor import programs as ops
+from effactor._quoting import class_of
+from effactor._type_hints import named
+from effactor.actors._message import TaskMessage, declared
+from effactor.actors._ref import ActorRef
+from effactor.coordination._deferred import DeferredGet
 from effactor.errors import (
     ActorNotFound,
     AskFailed,
@@ -22,20 +25,17 @@ from effactor.errors import (
     MissingAnswer,
     is_one_of,
 )
-from effactor.programs import operations as ops
-from effactor.programs.effects.effect import Perform
-from effactor.programs.effects.services import is_need
-from effactor.programs.operations.mailbox import Become, Stash, Unbecome, UnstashAll
-from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce, Timer
-from effactor.programs.operations.streams import AskStream, CloseReplies, NextReply, Replies
-from effactor.programs.structure import is_program
-from effactor.streams.sources import Open, Wait
-from effactor.streams.stream import unacknowledged
-from effactor.topics.operations import Publish, Subscribe, Subscribers
-from effactor.topics.subscription import Subscription
-from effactor.traces.quoting import class_of
-from effactor.traces.wording import shown
-from effactor.type_hints import named
+from effactor.programs._effect import Perform
+from effactor.programs._mailbox import Become, Stash, Unbecome, UnstashAll
+from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
+from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce, Timer
+from effactor.programs._services import is_need
+from effactor.programs._structure import is_program
+from effactor.streams._sources import Open, Wait
+from effactor.streams._stream import unacknowledged
+from effactor.topics._operations import Publish, Subscribe, Subscribers
+from effactor.topics._subscription import Subscription
+from effactor.traces._wording import shown
 from effactor_interpreters.dry_run.answers import (
     NO_STUB,
     Refused,
@@ -48,21 +48,21 @@ from effactor_interpreters.dry_run.declarations import (
     effect_answer,
 )
 from effactor_interpreters.dry_run.zeros import NO_ZERO, zero
-from effactor_interpreters.runtime.engine.concurrency.coordination import COORDINATION
-from effactor_interpreters.runtime.engine.concurrency.timeouts import Sleeping
-from effactor_interpreters.runtime.engine.fibers.signals import OperationFailed
-from effactor_interpreters.runtime.engine.synchronous import without_fibers
-from effactor_interpreters.runtime.engine.virtual_clock import EPOCH
+from effactor_interpreters.fibers.coordination import COORDINATION
+from effactor_interpreters.fibers.signals import OperationFailed
+from effactor_interpreters.fibers.synchronous import without_fibers
+from effactor_interpreters.fibers.timeouts import Sleeping
+from effactor_interpreters.fibers.virtual_clock import EPOCH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from effactor.programs.effects.effect import Effect
-    from effactor.programs.effects.services import Needs
-    from effactor.traces.record import Kind
+    from effactor.programs._effect import Effect
+    from effactor.programs._services import Needs
+    from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers
     from effactor_interpreters.dry_run.recorder import Recorder
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.fiber import Fiber
 
 
 class _Items:

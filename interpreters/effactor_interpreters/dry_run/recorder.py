@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Any, Final, Never
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor.traces.record import Kind, TraceRecord
-from effactor.traces.wording import sentence
-from effactor_interpreters.runtime.engine.fibers.signals import FUEL, Abandoned
-from effactor_interpreters.runtime.engine.virtual_clock import VirtualOwner
+from effactor.traces._record import Kind, TraceRecord
+from effactor.traces._wording import sentence
+from effactor_interpreters.fibers.signals import FUEL, Abandoned
+from effactor_interpreters.fibers.virtual_clock import VirtualOwner
 
 if TYPE_CHECKING:
     from effactor.errors import Deadlock
-    from effactor.programs.program import Program
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor.programs._program import Program
+    from effactor_interpreters.fibers.fiber import Fiber
 
 IDLE: Final = 10_000_000
 """Nodes that a program may evaluate between two operations before it is given up."""

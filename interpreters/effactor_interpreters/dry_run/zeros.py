@@ -14,11 +14,11 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Any, Final, Literal
 from uuid import UUID
 
-from effactor.actors.ref import ActorRef
-from effactor.programs.program import Program
-from effactor.traces.fields import names_of
-from effactor.type_hints import unaliased
-from effactor_interpreters.runtime.engine.virtual_clock import EPOCH
+from effactor._fields import names_of
+from effactor._type_hints import unaliased
+from effactor.actors._ref import ActorRef
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.virtual_clock import EPOCH
 
 if TYPE_CHECKING:
     from collections.abc import Callable

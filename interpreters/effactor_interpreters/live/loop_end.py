@@ -7,7 +7,7 @@ import warnings
 import weakref
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.runtime.kernel.states import IDLE
+from effactor_interpreters.runtime.scheduling.states import IDLE
 from effactor_interpreters.runtime.shutdown.abandon import abandon
 
 if TYPE_CHECKING:

@@ -14,15 +14,15 @@ from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor_interpreters.fibers.notes import reported
 from effactor_interpreters.live.loop_end import LoopEnd
 from effactor_interpreters.live.signals import heard
 from effactor_interpreters.runtime.dispatch.dispatchers import outside_threads
-from effactor_interpreters.runtime.engine.fibers.notes import reported
-from effactor_interpreters.runtime.kernel.states import IDLE
-from effactor_interpreters.runtime.kernel.thread_check import elsewhere
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.mailbox.open_mailbox import asker_left
+from effactor_interpreters.runtime.scheduling.states import IDLE
+from effactor_interpreters.runtime.scheduling.thread_check import elsewhere
 from effactor_interpreters.runtime.shutdown.quiescence import Rest
 from effactor_interpreters.runtime.system.names import Names
 

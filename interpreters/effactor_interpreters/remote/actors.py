@@ -7,7 +7,7 @@ from functools import lru_cache, partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.actors.remote_address import RemoteAddress, remote_address
+from effactor.actors._remote_address import RemoteAddress, remote_address
 from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import CONNECTING, MODEL
@@ -23,9 +23,9 @@ from effactor_interpreters.runtime.virtual.activation import forward
 if TYPE_CHECKING:
     from asyncio import Future
 
-    from effactor.actors.ref import ActorRef
-    from effactor.topics.broker import Broker
-    from effactor.topics.codecs import Codec
+    from effactor.actors._ref import ActorRef
+    from effactor.topics._broker import Broker
+    from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System

@@ -6,13 +6,11 @@ from typing import TYPE_CHECKING, Any, Final, Never, final
 
 from typing_extensions import override
 
-from effactor.actors.actor import Actor
-from effactor.actors.ref import ActorRef
-from effactor.programs.operations.arguments import check_options
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.programs._arguments import check_options
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
-from effactor_interpreters.runtime.kernel.coroutines import known_as
-from effactor_interpreters.runtime.kernel.states import SUSPENDED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.messages.replies import (
     ROOM_OF,
@@ -21,11 +19,13 @@ from effactor_interpreters.runtime.messages.replies import (
     outcome,
     when_settled,
 )
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.states import SUSPENDED
 
 if TYPE_CHECKING:
-    from effactor.actors.messages.envelope import SendOptions
+    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.remote.actors import RemoteActors
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
 
 

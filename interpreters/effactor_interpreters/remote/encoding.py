@@ -9,16 +9,16 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor import errors
-from effactor.actors.messages.message import declared
+from effactor._quoting import class_of, error_text, quoted, text_of
+from effactor._type_hints import module_of
+from effactor.actors._message import declared
 from effactor.errors import AskFailed, Undecodable, Unencodable
-from effactor.topics.codecs import Codec, Encoded
-from effactor.traces.quoting import class_of, error_text, quoted, text_of
-from effactor.type_hints import module_of
+from effactor.topics._codecs import Codec, Encoded
 from effactor_interpreters.brokers.redis.json import decode, encode
 from effactor_interpreters.brokers.redis.packing import pack, unpack
 
 if TYPE_CHECKING:
-    from effactor.actors.messages.envelope import SendOptions
+    from effactor.actors._envelope import SendOptions
 
 _DEEPEST: Final = 3
 """Levels of errors within the arguments of errors that travel as errors. They may form a cycle."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.actors.messages.cancellation import CancellationToken
-from effactor.actors.messages.envelope import SendOptions
+from effactor.actors._cancellation import CancellationToken
+from effactor.actors._envelope import SendOptions
 from effactor.errors import ActorStopped, Undecodable
-from effactor.topics.codecs import Encoded
+from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.json import decode
 from effactor_interpreters.remote.encoding import codec_of
 from effactor_interpreters.remote.replies import RemoteReply
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable
 
-    from effactor.topics.codecs import Codec
+    from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System

@@ -16,12 +16,12 @@ from effactor.errors import AskLost, Failed
 from effactor_interpreters.brokers.redis.json import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
 from effactor_interpreters.runtime.messages.replies import Callback, handler_failed
-from effactor_interpreters.runtime.streams.producer import END
+from effactor_interpreters.runtime.streamed_replies.producer import END
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor.topics.codecs import Codec
+    from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 

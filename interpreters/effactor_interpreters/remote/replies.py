@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any, final
 from effactor.errors import Failed, Unencodable
 from effactor_interpreters.brokers.redis.presence import BEATS
 from effactor_interpreters.remote.encoding import write_error, write_reply
-from effactor_interpreters.runtime.streams.consumer import ask_stream
+from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.messages.cancellation import CancellationToken
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.topics.codecs import Codec
+    from effactor.actors._cancellation import CancellationToken
+    from effactor.actors._envelope import SendOptions
+    from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.streams.consumer import ReplyStream
+    from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
 
 
 @final

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable, Coroutine, Generator, Iterable
 
-    from effactor.faults.budget import Faults
-    from effactor.programs.program import Program
+    from effactor.faults._budget import Faults
+    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.ordering import Order

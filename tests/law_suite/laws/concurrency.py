@@ -5,17 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import (
-    Deferred,
     Interrupted,
-    Queue,
-    Quorum,
     Timeout,
     at_least,
     fail,
-    first_success,
     free_sleep,
     gather,
-    never,
     perform,
     pure,
     race,
@@ -23,6 +18,8 @@ from effactor import (
     traverse,
     zip_,
 )
+from effactor.coordination import Deferred, Queue
+from effactor.programs import Quorum, first_success, never
 from law_suite.blocks import binding, in_turn
 from law_suite.effects import Add, Ledger, Take, elsewhere
 from law_suite.functions import Raises

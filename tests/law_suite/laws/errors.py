@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from returns.result import Success
 
-from effactor import Succeeded, catch, fail, from_result, never, pure, race
+from effactor import Succeeded, catch, fail, from_result, pure, race
+from effactor.programs import never
 from law_suite.blocks import catching, recovering, swallowing
 from law_suite.effects import Broken, Wrong
 from law_suite.functions import Raises, as_it_ended

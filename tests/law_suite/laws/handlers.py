@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import fail, gather, handle, on, perform, pure
-from effactor.programs.structure import is_program
+from effactor.programs._structure import is_program
 from law_suite.effects import Add, Take
 from law_suite.functions import Tags
 from law_suite.law import Same, law

@@ -9,7 +9,7 @@ from law_suite.effects import Wrong
 from law_suite.law import Same, law
 
 if TYPE_CHECKING:
-    from effactor import Schedule
+    from effactor.schedules import Schedule
     from law_suite.functions import AnyProgram
 
 

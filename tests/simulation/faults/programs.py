@@ -18,7 +18,6 @@ from effactor import (
     MemoryMailbox,
     Message,
     Program,
-    buggify,
     free_ask,
     free_call,
     free_now,
@@ -29,6 +28,7 @@ from effactor import (
     pure,
 )
 from effactor.interpreters import Faults
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,7 +19,6 @@ from effactor import (
     AskFailed,
     Do,
     Terminated,
-    Violation,
     free_ask,
     free_random,
     free_sleep,
@@ -30,6 +29,7 @@ from effactor import (
     program,
     pure,
 )
+from effactor.errors import Violation
 from effactor.faults import (
     Situation,
     at_least_one_copy,

@@ -32,7 +32,6 @@ from effactor import (
     Do,
     MailboxFull,
     Succeeded,
-    buggify,
     free_ask,
     free_now,
     free_sleep,
@@ -61,6 +60,7 @@ from effactor.faults import (
 )
 from effactor.faults import buggify as switched_on
 from effactor.interpreters import Faults, Simulation, explore, replay, simulate
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,18 +10,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    ActorRef,
-    Message,
-    Terminated,
-    buggify,
-    free_ask,
-    free_call,
-    handler,
-    program,
-)
+from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, handler, program
 from effactor.interpreters import Faults, explore, simulate
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
     from effactor import Do

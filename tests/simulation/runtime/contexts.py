@@ -13,22 +13,19 @@ from typing_extensions import override
 from effactor import (
     ActorRef,
     AskFailed,
-    BranchesFailed,
-    Cancellable,
     Do,
     MemoryMailbox,
     Message,
     Program,
     SendOptions,
-    UnknownActors,
     free_sleep,
     handler,
     pool,
     program,
-    schedule_once,
-    stash,
-    unstash_all,
 )
+from effactor.actors import Cancellable
+from effactor.errors import BranchesFailed, UnknownActors
+from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry, Life

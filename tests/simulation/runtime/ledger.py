@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, CancellationToken, SendOptions, Violation
+from effactor import Actor, ActorRef, SendOptions
+from effactor.actors import CancellationToken
+from effactor.errors import Violation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -17,16 +17,13 @@ from effactor import (
     Directive,
     MemoryMailbox,
     OneForOneStrategy,
-    RestForOneStrategy,
-    ShutdownManner,
     StopMode,
     StopPolicy,
-    SupervisorStrategy,
     Terminated,
-    When,
     handler,
     spaced,
 )
+from effactor.actors import RestForOneStrategy, ShutdownManner, SupervisorStrategy, When
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life

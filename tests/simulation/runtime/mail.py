@@ -9,16 +9,8 @@ from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Worker
 from typing_extensions import override
 
-from effactor import (
-    CancellationToken,
-    FastMailbox,
-    MemoryMailbox,
-    Middleware,
-    MiddlewareContext,
-    Next,
-    SendOptions,
-    ThreadedMailbox,
-)
+from effactor import FastMailbox, MemoryMailbox, Middleware, SendOptions, ThreadedMailbox
+from effactor.actors import CancellationToken, MiddlewareContext, Next
 from effactor.events import Delivered, Sent
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -14,16 +14,8 @@ from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Two, Worker
 
-from effactor import (
-    Do,
-    HandlerFailed,
-    MemoryMailbox,
-    OneForOneStrategy,
-    free_ask_stream,
-    handler,
-    pool,
-    program,
-)
+from effactor import Do, HandlerFailed, MemoryMailbox, OneForOneStrategy, handler, pool, program
+from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play

@@ -19,13 +19,13 @@ from effactor import (
     ActorStopped,
     Do,
     EffactorError,
-    NameTaken,
     SendOptions,
     free_sleep,
     free_stop,
     gather,
     program,
 )
+from effactor.errors import NameTaken
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

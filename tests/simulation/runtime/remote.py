@@ -15,10 +15,9 @@ from simulation.runtime.cluster import PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, AskFailed, Message, handler
+from effactor import Actor, ActorRef, AskFailed, MemoryMailbox, Message, handler
 from effactor.errors import ActorStopped, MailboxFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
-from effactor.mailboxes import MemoryMailbox
 from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.system.actor_system import system_of
 

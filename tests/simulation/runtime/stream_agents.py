@@ -13,8 +13,10 @@ from simulation.runtime.messages import Boom
 from typing_extensions import override
 
 from effactor import ActorStopped, AskTimeout, MessageDropped, free_call
-from effactor.streams import App, Record, StreamT, every, tumbling
-from effactor.topics import Broker, MemoryBroker
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.streams import every
+from effactor.topics import Broker
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

@@ -11,19 +11,9 @@ from simulation.runtime.messages import Job
 from simulation.runtime.overlap import Items, Producer, TwoProducers
 from simulation.runtime.workers import Worker
 
-from effactor import (
-    AskCancelled,
-    Deadlock,
-    Do,
-    MemoryMailbox,
-    free_ask_stream,
-    free_sleep,
-    handler,
-    pool,
-    program,
-    race,
-    scoped,
-)
+from effactor import Deadlock, Do, MemoryMailbox, free_sleep, handler, pool, program, race, scoped
+from effactor.errors import AskCancelled
+from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry

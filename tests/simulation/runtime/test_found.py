@@ -22,10 +22,9 @@ from effactor import (
     handler,
     pool,
     pure,
-    stash,
-    unstash_all,
 )
 from effactor.interpreters import ActorSystem, Simulation, explore, simulate
+from effactor.programs import stash, unstash_all
 
 
 class Plain(Actor[Any]):

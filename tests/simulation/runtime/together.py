@@ -13,16 +13,15 @@ from typing_extensions import override
 from effactor import (
     AfterIdle,
     AllForOneStrategy,
-    CancellationToken,
     MemoryMailbox,
     OneForOneStrategy,
-    RestForOneStrategy,
     SendOptions,
     StopMode,
     StopPolicy,
     pool,
     spaced,
 )
+from effactor.actors import CancellationToken, RestForOneStrategy
 
 if TYPE_CHECKING:
     from collections.abc import Callable

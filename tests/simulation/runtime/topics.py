@@ -21,12 +21,11 @@ from effactor import (
     pool,
     program,
 )
-from effactor.interpreters import ActorSystem, Faults
+from effactor.interpreters import ActorSystem, Faults, MemoryBroker
 from effactor.topics import (
     Broker,
     Encoded,
     Member,
-    MemoryBroker,
     Subscription,
     free_publish,
     free_publish_gather,

@@ -16,17 +16,15 @@ from effactor import (
     AllForOneStrategy,
     Do,
     MemoryMailbox,
-    MemoryRegistryStore,
     OneForOneStrategy,
-    RestForOneStrategy,
     SendOptions,
     StopPolicy,
     VirtualActorRegistry,
-    VirtualId,
     free_sleep,
     program,
     spaced,
 )
+from effactor.actors import MemoryRegistryStore, RestForOneStrategy, VirtualId
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

@@ -9,17 +9,8 @@ from simulation.runtime.messages import FAILURES, Act, Flow, Job, Quick, Slow
 from simulation.runtime.senders import Sender
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    Do,
-    Program,
-    SupervisorStrategy,
-    free_join,
-    free_sleep,
-    free_stop,
-    handler,
-    program,
-)
+from effactor import Actor, Do, Program, free_join, free_sleep, free_stop, handler, program
+from effactor.actors import SupervisorStrategy
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 import pytest
 
-from effactor.streams import App, Record, StreamT, hopping, tumbling
+from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import topic
 
 if TYPE_CHECKING:

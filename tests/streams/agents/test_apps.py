@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from effactor.errors import ActorStopped
-from effactor.interpreters import simulate
-from effactor.streams import App, Channel, Codec, Record, StreamT, every, stream_of
-from effactor.topics import MemoryBroker
+from effactor.interpreters import Channel, MemoryBroker, simulate
+from effactor.stream_agents import App, Record, StreamT
+from effactor.streams import every, stream_of
+from effactor.topics import Codec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

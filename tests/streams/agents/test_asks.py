@@ -11,10 +11,11 @@ from worlds import in_one_of_each
 
 from effactor import free_call
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
-from effactor.streams import App, Record, StreamT, every, stream_of
-from effactor.streams.envelope import Envelope
-from effactor.topics import MemoryBroker
-from effactor.topics.codecs import Encoded
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT
+from effactor.stream_agents._envelope import Envelope
+from effactor.streams import every, stream_of
+from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pytest
 
 from effactor.errors import MessageDropped
-from effactor.interpreters import explore
-from effactor.streams import App, Event, Record, StreamT
-from effactor.topics import MemoryBroker
+from effactor.interpreters import MemoryBroker, explore
+from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

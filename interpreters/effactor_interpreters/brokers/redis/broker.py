@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from typing_extensions import override
 
-from effactor.arguments import count, number
-from effactor.topics.broker import Broker
-from effactor.topics.codecs import Codec
-from effactor.traces.quoting import quoted
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.topics._broker import Broker
+from effactor.topics._codecs import Codec
 from effactor_interpreters.brokers.redis.client import redis_clients
 from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
 from effactor_interpreters.brokers.redis.json import decode, encode
@@ -21,9 +21,9 @@ from effactor_interpreters.brokers.redis.session import Session
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics.broker import Listener, Member
-    from effactor.topics.subscription import Subscription
-    from effactor.topics.topic import Key, Topic
+    from effactor.topics._broker import Listener, Member
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Key, Topic
 
 
 class Extension(Protocol):

@@ -6,7 +6,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from urllib.parse import urlsplit
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.brokers.redis.json import require_msgspec
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.topics.consumer_group import Assigned, ConsumerGroup
+from effactor.topics._consumer_group import Assigned, ConsumerGroup
 from effactor_interpreters.brokers.redis.client import CONNECTING
 from effactor_interpreters.brokers.redis.json import decode, encode
 from effactor_interpreters.brokers.redis.member import Held, RedisMember
@@ -20,8 +20,8 @@ from effactor_interpreters.brokers.redis.packing import pairs, wrong_partitions
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.topics.broker import Output
-    from effactor.topics.topic import Topic
+    from effactor.topics._broker import Output
+    from effactor.topics._topic import Topic
     from effactor_interpreters.brokers.redis.session import Session
 
 

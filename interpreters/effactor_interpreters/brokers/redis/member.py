@@ -7,14 +7,14 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.topics.broker import Batch, Output
+from effactor.topics._broker import Batch, Output
 from effactor_interpreters.brokers.redis.json import decode
 from effactor_interpreters.brokers.redis.packing import unpack
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.topics.consumer_group import Assigned
+    from effactor.topics._consumer_group import Assigned
     from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.topics.codecs import Encoded
+from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor.topics.topic import Topic
+    from effactor.topics._topic import Topic
 
 
 def pack(encoded: Encoded) -> bytes:

@@ -17,13 +17,16 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor.actors.ref import ActorRef
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
-from effactor.programs.exits import Interrupted
-from effactor.programs.operations.arguments import check_stop_mode
-from effactor.programs.program import Program
-from effactor.traces.quoting import quoted
+from effactor.programs._arguments import check_stop_mode
+from effactor.programs._exits import Interrupted
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.fiber import Deadline, Fiber
+from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope,
     ask_in_envelope_nowait,
@@ -34,27 +37,6 @@ from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, t
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
 from effactor_interpreters.runtime.dispatch.suspension import step, suspend
 from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver, process_in_task
-from effactor_interpreters.runtime.engine.fibers.fiber import Deadline, Fiber
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.engine.synchronous import answer_of
-from effactor_interpreters.runtime.kernel.closed_mailbox import Closed, stopped_error, why_stopped
-from effactor_interpreters.runtime.kernel.cold_state import ColdState, instance_of
-from effactor_interpreters.runtime.kernel.coroutines import coroutine, known_as
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.run import FiberOwner
-from effactor_interpreters.runtime.kernel.scheduler import MANY_TOLD
-from effactor_interpreters.runtime.kernel.states import (
-    IDLE,
-    NO_MESSAGE,
-    QUEUED,
-    RESUMING,
-    RUNNING,
-    STASHED,
-    STOPPED,
-    SUSPENDED,
-)
-from effactor_interpreters.runtime.kernel.task_protocol import TaskProtocol
-from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped
 from effactor_interpreters.runtime.messages.dead_letters import (
     NOBODY,
@@ -80,22 +62,44 @@ from effactor_interpreters.runtime.messages.system_messages import (
     SystemMessage,
 )
 from effactor_interpreters.runtime.middleware.slow_handlers import timed_program
-from effactor_interpreters.runtime.streams.consumer import ask_stream
+from effactor_interpreters.runtime.scheduling.closed_mailbox import (
+    Closed,
+    stopped_error,
+    why_stopped,
+)
+from effactor_interpreters.runtime.scheduling.cold_state import ColdState, instance_of
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine, known_as
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.run import FiberOwner
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.scheduling.states import (
+    IDLE,
+    NO_MESSAGE,
+    QUEUED,
+    RESUMING,
+    RUNNING,
+    STASHED,
+    STOPPED,
+    SUSPENDED,
+)
+from effactor_interpreters.runtime.scheduling.task_protocol import TaskProtocol
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterator
     from concurrent.futures import Future
     from contextvars import Context
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.handlers.behavior import Behavior
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.ref import StopManner
+    from effactor.actors._actor import Actor
+    from effactor.actors._behavior import Behavior
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._ref import StopManner
     from effactor_interpreters.runtime.actors.configured import Configuration
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.context.context import CellContext
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.streams.consumer import ReplyStream
+    from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 

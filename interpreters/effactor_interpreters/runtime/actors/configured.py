@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, Protocol, cast, final
 
 from typing_extensions import override
 
-from effactor.actors.ref import forget_methods
-from effactor.actors.settings.mailboxes import FifoInbox, Full
-from effactor.actors.settings.pool import Pool, PoolFront
-from effactor.actors.settings.spawn_options import DEFAULT
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.actors._mailboxes import FifoInbox, Full
+from effactor.actors._pool import Pool, PoolFront
+from effactor.actors._ref import forget_methods
+from effactor.actors._spawn_options import DEFAULT
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
@@ -27,10 +27,6 @@ from effactor_interpreters.runtime.asking.asker import Asker
 from effactor_interpreters.runtime.asking.deadlines import patience
 from effactor_interpreters.runtime.asking.inline import begin, enter
 from effactor_interpreters.runtime.dispatch.driver import BATCH
-from effactor_interpreters.runtime.kernel.closed_mailbox import Closed
-from effactor_interpreters.runtime.kernel.coroutines import known_as
-from effactor_interpreters.runtime.kernel.scheduler import MANY_TOLD
-from effactor_interpreters.runtime.kernel.states import IDLE, RUNNING, STOPPED
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.messages.dead_letters import tell_of_drop
@@ -45,19 +41,23 @@ from effactor_interpreters.runtime.messages.replies import (
 )
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.runtime.middleware.chain import Chain
+from effactor_interpreters.runtime.scheduling.closed_mailbox import Closed
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.settings.mailboxes import Inbox
-    from effactor.actors.settings.middleware import Middleware
-    from effactor.actors.settings.spawn_options import Props
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._mailboxes import Inbox
+    from effactor.actors._middleware import Middleware
+    from effactor.actors._spawn_options import Props
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.dispatch.dispatchers import Dispatcher
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.lifecycle.stop_policies import Policy
     from effactor_interpreters.runtime.messages.replies import Link
     from effactor_interpreters.runtime.system.system import System

@@ -8,15 +8,15 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Never
 
-from effactor.arguments import waiting_time
-from effactor.programs.operations.arguments import check_stop_mode
-from effactor_interpreters.runtime.kernel.coroutines import known_as
+from effactor._arguments import waiting_time
+from effactor.programs._arguments import check_stop_mode
 from effactor_interpreters.runtime.messages.dead_letters import NOBODY
-from effactor_interpreters.runtime.streams.consumer import ReplyStream
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
 
 if TYPE_CHECKING:
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.ref import ActorRef, StopManner
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._ref import ActorRef, StopManner
     from effactor_interpreters.runtime.system.system import System
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
-from effactor.actors.messages.message import PLAIN
+from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope,
@@ -17,18 +17,18 @@ from effactor_interpreters.runtime.asking.ask import (
 from effactor_interpreters.runtime.asking.deadlines import patience
 from effactor_interpreters.runtime.asking.inline import begin, enter, waiting
 from effactor_interpreters.runtime.dispatch.driver import DONE
-from effactor_interpreters.runtime.kernel.coroutines import known_as
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.scheduler import BUDGET, MANY_TOLD_MASK
-from effactor_interpreters.runtime.kernel.states import IDLE, RUNNING
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import WORK
 from effactor_interpreters.runtime.messages.replies import Wait, wait_for
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, MANY_TOLD_MASK
+from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from effactor.actors.messages.envelope import SendOptions
+    from effactor.actors._envelope import SendOptions
 
 
 @final

@@ -9,20 +9,20 @@ from typing import TYPE_CHECKING, Any, cast, final
 from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.messages.system_messages import START
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Generator
     from contextvars import Context
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.handlers.behavior import Behavior
-    from effactor.actors.settings.pool import Pool
+    from effactor.actors._actor import Actor
+    from effactor.actors._behavior import Behavior
+    from effactor.actors._pool import Pool
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.system.system import System

@@ -17,26 +17,26 @@ from typing_extensions import override
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import Asked
 from effactor_interpreters.runtime.dispatch.driver import BATCH
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
-from effactor_interpreters.runtime.kernel.states import IDLE, NO_MESSAGE, QUEUED, STOPPED
 from effactor_interpreters.runtime.lifecycle.unstarted import Unstarted
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.replies import Phase, Wait, redirect, wait_for
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.states import IDLE, NO_MESSAGE, QUEUED, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
     from contextvars import Context
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.handlers.behavior import Behavior
-    from effactor.actors.ref import ActorRef
+    from effactor.actors._actor import Actor
+    from effactor.actors._behavior import Behavior
+    from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
-    from effactor_interpreters.runtime.kernel.cold_state import ColdState
     from effactor_interpreters.runtime.messages.replies import Link
+    from effactor_interpreters.runtime.scheduling.cold_state import ColdState
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs.operations.arguments import check_options
+from effactor.programs._arguments import check_options
 from effactor_interpreters.runtime.asking.asker import Asker
 from effactor_interpreters.runtime.asking.deadlines import expire, patience
 from effactor_interpreters.runtime.asking.deadlocks import (
@@ -14,7 +14,6 @@ from effactor_interpreters.runtime.asking.deadlocks import (
     outsider_waits,
 )
 from effactor_interpreters.runtime.asking.inline import begin, enter, run_inline
-from effactor_interpreters.runtime.kernel.states import RUNNING
 from effactor_interpreters.runtime.mailbox.time_to_live import limit_wait
 from effactor_interpreters.runtime.messages.envelope import (
     MessageEnvelope,
@@ -22,11 +21,12 @@ from effactor_interpreters.runtime.messages.envelope import (
     item_of,
 )
 from effactor_interpreters.runtime.messages.replies import Wait, new_reply, wait_for, when_settled
+from effactor_interpreters.runtime.scheduling.states import RUNNING
 
 if TYPE_CHECKING:
     from asyncio import Future
 
-    from effactor.actors.messages.envelope import SendOptions
+    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.actors.cell import Cell
 
 

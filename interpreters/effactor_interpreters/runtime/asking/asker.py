@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING, Any, cast, final
 
 from effactor_interpreters.runtime.asking.deadlines import limit_of
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
-from effactor_interpreters.runtime.kernel.states import STOPPED
-from effactor_interpreters.runtime.kernel.task_protocol import TaskProtocol
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself, when_stopped
 from effactor_interpreters.runtime.messages.replies import END_OF, new_reply, outcome
+from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.scheduling.task_protocol import TaskProtocol
 
 if TYPE_CHECKING:
     from effactor.errors import Deadlock
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.kernel.scheduler import Scheduler
+    from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
 
 
 @final

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Any
 
-from effactor.arguments import waiting_time
+from effactor._arguments import waiting_time
 from effactor.errors import AskTimeout
 
 if TYPE_CHECKING:

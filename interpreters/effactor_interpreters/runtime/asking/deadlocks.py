@@ -10,8 +10,6 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, ref
 
 from effactor.errors import Deadlock
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.run import Run
 from effactor_interpreters.runtime.messages.replies import (
     ROOM_OF,
     TAKING,
@@ -19,11 +17,13 @@ from effactor_interpreters.runtime.messages.replies import (
     subject,
     when_settled,
 )
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.run import Run
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.kernel.scheduler import Scheduler
     from effactor_interpreters.runtime.messages.replies import Link
+    from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
 
 
 def find_cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:

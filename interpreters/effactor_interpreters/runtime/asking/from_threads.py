@@ -13,7 +13,7 @@ from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.asking.deadlines import patience
 
 if TYPE_CHECKING:
-    from effactor.actors.messages.envelope import SendOptions
+    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.actors.cell import Cell
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"

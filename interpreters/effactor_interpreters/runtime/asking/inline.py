@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors.messages.message import PLAIN
+from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.dispatch.suspension import suspend
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.scheduler import BUDGET, RESERVE, RESERVE_OF_ENVELOPES
-from effactor_interpreters.runtime.kernel.states import IDLE, QUEUED, RUNNING, STASHED
 from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
@@ -17,11 +14,14 @@ from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK
 from effactor_interpreters.runtime.messages.replies import new_reply
 from effactor_interpreters.runtime.messages.system_messages import Continue
 from effactor_interpreters.runtime.middleware.pipeline import receive
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, RESERVE, RESERVE_OF_ENVELOPES
+from effactor_interpreters.runtime.scheduling.states import IDLE, QUEUED, RUNNING, STASHED
 
 if TYPE_CHECKING:
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.dispatch.driver import Driver
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
 
 
 def enter(cell: Cell, message: object, fiber: Fiber | None, limit: float | None = None) -> Any:

@@ -2,7 +2,7 @@
 
 Belongs here: its methods that ask others, set timers, spawn, and change the actor's handlers;
 `become` and `schedule_once` of programs, too.
-Does not belong here: the contracts of these methods (they are in `effactor.actors.context`);
+Does not belong here: the contracts of these methods (they are in `effactor.actors`);
 `stash` (that is in `mailbox`); `watch` (that is in `lifecycle.death_watch`);
 the list of timers that are still to fire (that is in `system.timers`).
 """

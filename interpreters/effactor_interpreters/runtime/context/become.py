@@ -5,19 +5,19 @@ from __future__ import annotations
 import types
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors.actor import Actor
-from effactor.actors.handlers.become import becoming, names_of
-from effactor.programs.operations.mailbox import Become, Unbecome
-from effactor_interpreters.runtime.kernel.run import actor_of
-from effactor_interpreters.runtime.kernel.states import RUNNING
-from effactor_interpreters.runtime.kernel.thread_check import check_here
+from effactor.actors._actor import Actor
+from effactor.actors._become import becoming, names_of
+from effactor.programs._mailbox import Become, Unbecome
+from effactor_interpreters.runtime.scheduling.run import actor_of
+from effactor_interpreters.runtime.scheduling.states import RUNNING
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.handlers.behavior import Behavior
+    from effactor.actors._behavior import Behavior
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
 
 
 def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:

@@ -6,28 +6,28 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, Unpack
 
-from effactor.actors.handlers.become import check_become
-from effactor.actors.settings.spawn_options import props
-from effactor.actors.settings.stop_policy import StopMode
-from effactor.programs.operations.arguments import a_ref, check_options, check_spawn
+from effactor.actors._become import check_become
+from effactor.actors._spawn_options import props
+from effactor.actors._stop_policy import StopMode
+from effactor.programs._arguments import a_ref, check_options, check_spawn
 from effactor_interpreters.runtime.context.become import become, check_inside, unbecome
 from effactor_interpreters.runtime.context.orchestration import Orchestrating, lives
 from effactor_interpreters.runtime.context.timers import ContextTimers
 from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread
-from effactor_interpreters.runtime.kernel.coroutines import known_as
-from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.death_watch import unwatch, watch
 from effactor_interpreters.runtime.mailbox.stash import put_back
 from effactor_interpreters.runtime.messages.envelope import envelope_of
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.messages.envelope import Envelope, SendOptions
-    from effactor.actors.ref import ActorRef, StopManner
-    from effactor.actors.settings.spawn_options import SpawnOptions
-    from effactor.programs.program import Program
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import Envelope, SendOptions
+    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.programs._program import Program
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 

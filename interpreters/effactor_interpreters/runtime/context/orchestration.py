@@ -9,41 +9,35 @@ from asyncio import CancelledError
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors.ref import ActorRef
-from effactor.arguments import count, waiting_time
+from effactor._arguments import count, waiting_time
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, BranchesFailed
-from effactor.programs.concurrency.parallel import (
-    FirstSuccess,
-    Gather,
-    Zip,
-    check_concurrency,
-    collected,
-)
-from effactor.programs.exits import FailedWith, Interrupted
-from effactor.programs.operations.arguments import check_options, check_spawn
-from effactor.programs.operations.lifecycle import Lookup
-from effactor.programs.operations.sending import Ask, AskEphemeral
-from effactor.programs.operations.streams import CREDITS
-from effactor.programs.program import Fail, FlatMap, Lash
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-from effactor_interpreters.runtime.engine.fibers.signals import LATER, AtOnce, OperationFailed
-from effactor_interpreters.runtime.engine.synchronous import answer_of, as_exception
-from effactor_interpreters.runtime.ephemeral.inputs import messages_for
-from effactor_interpreters.runtime.ephemeral.stream import ChildStream
-from effactor_interpreters.runtime.kernel.closed_mailbox import why_stopped
-from effactor_interpreters.runtime.kernel.run import end_of
-from effactor_interpreters.runtime.kernel.states import STOPPED
-from effactor_interpreters.runtime.kernel.thread_check import check_here
+from effactor.programs._arguments import check_options, check_spawn
+from effactor.programs._exits import FailedWith, Interrupted
+from effactor.programs._lifecycle import Lookup
+from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
+from effactor.programs._program import Fail, FlatMap, Lash
+from effactor.programs._replies import CREDITS
+from effactor.programs._sending import Ask, AskEphemeral
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.signals import LATER, AtOnce, OperationFailed
+from effactor_interpreters.fibers.synchronous import answer_of, as_exception
+from effactor_interpreters.runtime.context.inputs import messages_for
+from effactor_interpreters.runtime.context.stream import ChildStream
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.replies import ProgramWait, wait_for
+from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
+from effactor_interpreters.runtime.scheduling.run import end_of
+from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.ref import ReplyIterator
-    from effactor.programs.program import Program
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._ref import ReplyIterator
+    from effactor.programs._program import Program
     from effactor_interpreters.runtime.actors.cell import Cell
 
 

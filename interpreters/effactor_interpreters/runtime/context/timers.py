@@ -7,27 +7,27 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor.arguments import number
+from effactor._arguments import number
+from effactor._quoting import quoted
 from effactor.errors import ActorStopped
-from effactor.programs.operations.arguments import a_ref
-from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce, Timer
-from effactor.schedules.basic import SHORTEST
-from effactor.traces.quoting import quoted
-from effactor.traces.wording import brief
-from effactor_interpreters.runtime.kernel.closed_mailbox import why_stopped
-from effactor_interpreters.runtime.kernel.run import acting
-from effactor_interpreters.runtime.kernel.states import STOPPED
-from effactor_interpreters.runtime.kernel.thread_check import check_here
+from effactor.programs._arguments import a_ref
+from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce, Timer
+from effactor.schedules._basic import SHORTEST
+from effactor.traces._wording import brief
 from effactor_interpreters.runtime.messages.addresses import known_cell, tell_late
 from effactor_interpreters.runtime.messages.envelope import because_of, envelope_of
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
+from effactor_interpreters.runtime.scheduling.run import acting
+from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from effactor.actors.ref import ActorRef
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 

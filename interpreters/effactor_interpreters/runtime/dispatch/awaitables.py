@@ -6,16 +6,16 @@ import logging
 from asyncio import CancelledError, iscoroutine, isfuture
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.programs.exits import Interrupted
+from effactor.programs._exits import Interrupted
+from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.dispatch.stuck_handlers import PATIENCE
-from effactor_interpreters.runtime.engine.fibers.signals import SUSPENDED, OperationFailed
 
 if TYPE_CHECKING:
     import asyncio
     from collections.abc import Awaitable
 
-    from effactor.programs.operations.operation import Operation
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor.programs._operation import Operation
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.world import Timer
 
 _LOG = logging.getLogger("effactor.program")

@@ -14,9 +14,9 @@ from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors.handlers.behavior import NoGuardHolds
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
+from effactor._quoting import quoted
+from effactor.actors._behavior import NoGuardHolds
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -12,11 +12,9 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors.handlers.behavior import NoGuardHolds
-from effactor.actors.messages.message import PLAIN
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
-from effactor_interpreters.runtime.kernel.states import STASHED, STOPPED
+from effactor._quoting import quoted
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.lifecycle.supervision import supervise
 from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
@@ -35,12 +33,14 @@ from effactor_interpreters.runtime.messages.replies import (
 )
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
 from effactor_interpreters.runtime.middleware.pipeline import receive
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.states import STASHED, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.kernel.scheduler import Scheduler
+    from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
 
 BATCH: Final = 128
 """Messages of one cell that are handled before other cells get their turn."""

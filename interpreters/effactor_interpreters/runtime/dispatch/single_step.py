@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from typing_extensions import override
 
-from effactor.actors.messages.message import PLAIN
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.states import RUNNING
+from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.messages.envelope import item_of
 from effactor_interpreters.runtime.messages.outcomes import WORK
 from effactor_interpreters.runtime.messages.replies import time_limit_of
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.states import RUNNING
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

@@ -11,10 +11,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
-from effactor_interpreters.runtime.kernel.states import RUNNING
 from effactor_interpreters.runtime.lifecycle.termination import close, stopped
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.messages.replies import ProgramWait, Wait, handler_ended
+from effactor_interpreters.runtime.scheduling.states import RUNNING
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

@@ -5,13 +5,11 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors.messages.message import PLAIN
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.actors._message import PLAIN
+from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
 from effactor_interpreters.runtime.dispatch.stuck_handlers import goes_on
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.states import RUNNING, STASHED, STOPPED, SUSPENDED
 from effactor_interpreters.runtime.mailbox.stash import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
@@ -23,6 +21,8 @@ from effactor_interpreters.runtime.messages.replies import (
     time_limit_of,
 )
 from effactor_interpreters.runtime.messages.system_messages import Continue
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.states import RUNNING, STASHED, STOPPED, SUSPENDED
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

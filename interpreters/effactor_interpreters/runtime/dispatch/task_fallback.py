@@ -6,9 +6,9 @@ from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.runtime.dispatch.driver import batch
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
-from effactor_interpreters.runtime.kernel.states import RUNNING, SUSPENDED
 from effactor_interpreters.runtime.messages.replies import Wait
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.states import RUNNING, SUSPENDED
 
 if TYPE_CHECKING:
     import asyncio

@@ -2,6 +2,6 @@
 
 Belongs here: supervision, restart limits and back-off, stop policies, death watch.
 Does not belong here: strategies and policies as users write them (that is in
-`effactor.actors.settings`); actors for one ask (that is in `ephemeral`); the end of a whole system
+`effactor.actors`); actors for one ask (that is in `ephemeral`); the end of a whole system
 (that is in `shutdown`); cancelled handlers that go on (that is in `dispatch.stuck_handlers`).
 """

@@ -11,20 +11,20 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor.actors.messages.terminated import Terminated
-from effactor.programs.operations.lifecycle import Unwatch, Watch
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.run import actor_of
-from effactor_interpreters.runtime.kernel.states import STOPPED
+from effactor._quoting import quoted
+from effactor.actors._terminated import Terminated
+from effactor.programs._lifecycle import Unwatch, Watch
 from effactor_interpreters.runtime.messages.addresses import known_cell
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.scheduling.run import actor_of
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from effactor.actors.ref import ActorRef
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
 
 
 class Watches:

@@ -10,10 +10,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors.settings.supervision import OneForOneStrategy
+from effactor._quoting import quoted
+from effactor.actors._supervision import OneForOneStrategy
 from effactor.events import Restarted, SpawnFailed
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.termination import (
     close,
     end_back_off,
@@ -27,11 +26,12 @@ from effactor_interpreters.runtime.messages.outcomes import WORK, as_raised, is_
 from effactor_interpreters.runtime.messages.replies import END_OF, START_OF, Wait, wait_for
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
 from effactor_interpreters.runtime.middleware import lifecycle_hooks
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor.actors.ref import StopManner
+    from effactor.actors._ref import StopManner
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Host
     from effactor_interpreters.runtime.messages.system_messages import EndWork

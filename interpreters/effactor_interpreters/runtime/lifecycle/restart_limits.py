@@ -6,7 +6,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from effactor.actors.settings.supervision import SupervisorStrategy
+    from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.runtime.world import World
 
 

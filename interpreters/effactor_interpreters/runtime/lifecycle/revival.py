@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors.ref import forget_methods
-from effactor.actors.settings.spawn_options import DEFAULT
+from effactor.actors._ref import forget_methods
+from effactor.actors._spawn_options import DEFAULT
 from effactor_interpreters.runtime.lifecycle.death_watch import watches_of
 from effactor_interpreters.runtime.lifecycle.instance import host_of
 

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, final
 
 from typing_extensions import override
 
-from effactor.actors.settings.stop_policy import AfterIdle, AfterMessage, StopMode
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.run import acting
-from effactor_interpreters.runtime.kernel.states import STOPPED
+from effactor._quoting import quoted
+from effactor.actors._stop_policy import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
+from effactor_interpreters.runtime.scheduling.run import acting
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

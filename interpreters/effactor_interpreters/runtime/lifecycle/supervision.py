@@ -10,18 +10,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from effactor.actors.messages.message import TaskMessage
-from effactor.actors.settings.pool import PoolFront
-from effactor.actors.settings.supervision import (
+from effactor._quoting import quoted
+from effactor.actors._message import TaskMessage
+from effactor.actors._pool import PoolFront
+from effactor.actors._supervision import (
     Directive,
     OneForOneStrategy,
     a_strategy,
     restart_or_escalate,
 )
 from effactor.errors import is_one_of
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.kernel.cold_state import instance_of
+from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.lifecycle.instance import (
     DEFAULT_STRATEGY,
     host_of,
@@ -36,11 +35,12 @@ from effactor_interpreters.runtime.messages.system_messages import (
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.runtime.scheduling.cold_state import instance_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
 
-    from effactor.actors.settings.supervision import SupervisorStrategy
+    from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.system_messages import IfRestartFails
 

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import Deadlock
 from effactor.events import Stopped
-from effactor_interpreters.runtime.kernel.closed_mailbox import Closed, asked_to_stop
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.states import IDLE, STOPPED
 from effactor_interpreters.runtime.lifecycle.death_watch import notify_watchers
 from effactor_interpreters.runtime.mailbox.open_mailbox import take_messages
 from effactor_interpreters.runtime.mailbox.stash import take
 from effactor_interpreters.runtime.messages.replies import Callback
 from effactor_interpreters.runtime.messages.system_messages import EndWork
+from effactor_interpreters.runtime.scheduling.closed_mailbox import Closed, asked_to_stop
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable

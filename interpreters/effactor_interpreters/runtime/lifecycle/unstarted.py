@@ -9,10 +9,9 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor.actors.actor import Actor
-from effactor.programs.operations.mailbox import stash
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.cold_state import instance_of
+from effactor._quoting import quoted
+from effactor.actors._actor import Actor
+from effactor.programs._mailbox import stash
 from effactor_interpreters.runtime.lifecycle.instance import stop_children
 from effactor_interpreters.runtime.mailbox.open_mailbox import take_messages
 from effactor_interpreters.runtime.messages.dead_letters import UNSTARTED
@@ -20,6 +19,7 @@ from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, ope
 from effactor_interpreters.runtime.messages.outcomes import as_raised
 from effactor_interpreters.runtime.messages.replies import handler_failed
 from effactor_interpreters.runtime.messages.system_messages import Restart
+from effactor_interpreters.runtime.scheduling.cold_state import instance_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator

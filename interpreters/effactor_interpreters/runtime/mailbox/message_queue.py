@@ -9,11 +9,9 @@ from functools import partial
 from threading import Lock, get_ident
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.actors.settings.mailboxes import FifoInbox, Full, Inbox
+from effactor._quoting import quoted
+from effactor.actors._mailboxes import FifoInbox, Full, Inbox
 from effactor.errors import MailboxFull, MessageDropped
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.closed_mailbox import stopped_error
-from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.mailbox.barriers import Barriers
 from effactor_interpreters.runtime.messages.dead_letters import (
     Refusal,
@@ -30,13 +28,15 @@ from effactor_interpreters.runtime.messages.envelope import (
 )
 from effactor_interpreters.runtime.messages.replies import when_settled
 from effactor_interpreters.runtime.messages.system_messages import PROBE, StopRequest, SystemMessage
+from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.scheduling.states import IDLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from contextlib import AbstractContextManager
 
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.settings.mailboxes import Queued
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._mailboxes import Queued
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration, ConfiguredCell
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs.operations.mailbox import Stash, UnstashAll
-from effactor_interpreters.runtime.kernel.run import actor_of
-from effactor_interpreters.runtime.kernel.states import NO_MESSAGE, STASHED
+from effactor.programs._mailbox import Stash, UnstashAll
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.mailbox.time_to_live import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
+from effactor_interpreters.runtime.scheduling.run import actor_of
+from effactor_interpreters.runtime.scheduling.states import NO_MESSAGE, STASHED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
 
 
 def _stash(_operation: Any, fiber: Fiber) -> None:

@@ -3,6 +3,6 @@
 Belongs here: envelopes, system messages such as start and stop, reply objects, dead letters, what
 an exception of a handler means to the sender, finding the actor that a ref names.
 Does not belong here: `Message`, `SendOptions` and others that users write (they are in
-`effactor.actors.messages`); where messages wait (that is in `mailbox`); how an ask is sent (that is
+`effactor.actors`); where messages wait (that is in `mailbox`); how an ask is sent (that is
 in `asking`).
 """

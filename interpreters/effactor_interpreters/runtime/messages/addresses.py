@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.actors.ref import ActorRef, Unbound, binding_of
+from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.errors import ActorStopped, HandlerFailed
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL, OperationFailed
+from effactor_interpreters.fibers.signals import FATAL, OperationFailed
 from effactor_interpreters.runtime.messages.dead_letters import NOBODY
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
-    from effactor.actors.actor import Actor
-    from effactor.actors.settings.spawn_options import SpawnOptions
-    from effactor.actors.virtual.ids import VirtualId
+    from effactor.actors._actor import Actor
+    from effactor.actors._ids import VirtualId
+    from effactor.actors._spawn_options import SpawnOptions
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.virtual.active_actors import Activations

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor.actors.ref import ActorRef
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
-from effactor.traces.quoting import quoted
 
 if TYPE_CHECKING:
     from asyncio import Future

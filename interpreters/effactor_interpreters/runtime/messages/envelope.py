@@ -18,22 +18,22 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, final
 
 from typing_extensions import override
 
-from effactor.actors.messages.envelope import SendOptions
+from effactor.actors._envelope import SendOptions
 from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
-from effactor.traces.wording import brief
+from effactor.traces._wording import brief
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping
     from datetime import datetime
 
-    from effactor.actors.messages.cancellation import CancellationToken
-    from effactor.actors.messages.envelope import MessageKind
-    from effactor.actors.ref import ActorRef
-    from effactor.actors.settings.mailboxes import Full
+    from effactor.actors._cancellation import CancellationToken
+    from effactor.actors._envelope import MessageKind
+    from effactor.actors._mailboxes import Full
+    from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.kernel.run import Run
+    from effactor_interpreters.runtime.scheduling.run import Run
 
 _NO_HEADERS: Final[Mapping[str, Any]] = MappingProxyType({})
 

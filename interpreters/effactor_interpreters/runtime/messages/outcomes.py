@@ -9,14 +9,14 @@ import types
 from asyncio import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors.handlers.behavior import NoGuardHolds
-from effactor.actors.messages.message import declared
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._message import declared
 from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
-from effactor.programs.program import Program
-from effactor.traces.wording import brief
-from effactor_interpreters.runtime.engine.fibers.notes import note
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.kernel.states import RUNNING
+from effactor.programs._program import Program
+from effactor.traces._wording import brief
+from effactor_interpreters.fibers.notes import note
+from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.runtime.scheduling.states import RUNNING
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

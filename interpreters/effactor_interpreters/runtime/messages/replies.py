@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final
 from typing_extensions import override
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.messages.outcomes import as_failure
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.world import Timer
 
 

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final
 
 from typing_extensions import override
 
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.closed_mailbox import asked_to_stop
-from effactor_interpreters.runtime.kernel.cold_state import instance_of
+from effactor._quoting import quoted
+from effactor_interpreters.runtime.scheduling.closed_mailbox import asked_to_stop
+from effactor_interpreters.runtime.scheduling.cold_state import instance_of
 
 if TYPE_CHECKING:
-    from effactor.actors.ref import StopManner
+    from effactor.actors._ref import StopManner
     from effactor_interpreters.runtime.actors.cell import Cell
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
 from effactor_interpreters.runtime.middleware.next_call import RUNNING, awaited, check_call
@@ -13,7 +13,7 @@ from effactor_interpreters.runtime.middleware.pipeline import call_from_middlewa
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.settings.middleware import Middleware, Next
+    from effactor.actors._middleware import Middleware, Next
 
 
 _NOTHING: Final[Any] = object()

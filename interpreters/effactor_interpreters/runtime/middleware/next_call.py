@@ -9,15 +9,15 @@ from inspect import CORO_CREATED, getcoroutinestate, isawaitable
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
+from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
 from effactor_interpreters.runtime.messages.replies import Wait, wait_for
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Generator
 
-    from effactor.actors.settings.middleware import Middleware
+    from effactor.actors._middleware import Middleware
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 RUNNING: Final[Any] = object()

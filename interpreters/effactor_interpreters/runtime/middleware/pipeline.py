@@ -10,11 +10,9 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors.handlers.behavior import NoGuardHolds
-from effactor.actors.messages.message import PLAIN
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._message import PLAIN
 from effactor.events import Delivered, HandlerRaised, Replied
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
-from effactor_interpreters.runtime.kernel.states import STASHED
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
@@ -27,6 +25,8 @@ from effactor_interpreters.runtime.middleware.next_call import (
     outlive,
 )
 from effactor_interpreters.runtime.middleware.slow_handlers import timed
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.states import STASHED
 
 if TYPE_CHECKING:
     from collections.abc import Generator

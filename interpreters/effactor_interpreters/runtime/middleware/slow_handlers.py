@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, final
 
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
 from effactor_interpreters.runtime.messages.envelope import envelope_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

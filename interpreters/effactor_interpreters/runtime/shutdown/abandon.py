@@ -9,11 +9,11 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.messages.envelope import opened
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
 from effactor_interpreters.runtime.messages.replies import ProgramWait
 from effactor_interpreters.runtime.messages.system_messages import Continue
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.states import IDLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

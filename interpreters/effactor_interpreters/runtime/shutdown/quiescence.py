@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.runtime.kernel.states import IDLE, STOPPED
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.system_messages import PROBE
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -7,22 +7,22 @@ from typing import TYPE_CHECKING, Any, Self, TypedDict, overload
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor.actors.settings.spawn_options import props
-from effactor.arguments import count
-from effactor.programs.exits import Interrupted
-from effactor.programs.operations.arguments import check_stop_mode
-from effactor.programs.structure import a_program
-from effactor.streams.stream import a_stream
-from effactor.topics.operations import a_topic
-from effactor.topics.subscription import subscription_of
-from effactor.topics.topic import Topic
+from effactor._arguments import count
+from effactor.actors._spawn_options import props
+from effactor.programs._arguments import check_stop_mode
+from effactor.programs._exits import Interrupted
+from effactor.programs._structure import a_program
+from effactor.streams._stream import a_stream
+from effactor.topics._operations import a_topic
+from effactor.topics._subscription import subscription_of
+from effactor.topics._topic import Topic
+from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.engine.synchronous import answer_of
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.scheduler import MANY_TOLD
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
-from effactor_interpreters.runtime.streams.items import Items
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.stream_sources.items import Items
 from effactor_interpreters.runtime.system import snapshots
 from effactor_interpreters.runtime.system.system import System
 from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
@@ -33,19 +33,19 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
     from concurrent.futures import Executor
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.messages.message import Message, Query
-    from effactor.actors.ref import ActorRef, StopManner
-    from effactor.actors.settings.shutdown import ShutdownMode
-    from effactor.actors.settings.spawn_options import SpawnOptions
-    from effactor.actors.settings.supervision import SupervisorStrategy
-    from effactor.agents.task import Assignment, Task, TaskResult
-    from effactor.programs.program import Program
-    from effactor.streams.stream import Stream
-    from effactor.topics.broker import Broker, MessageIterator
-    from effactor.topics.subscription import Subscription
-    from effactor.topics.topic import Key
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Message, Query
+    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._shutdown import ShutdownMode
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._supervision import SupervisorStrategy
+    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.programs._program import Program
+    from effactor.streams._stream import Stream
+    from effactor.topics._broker import Broker, MessageIterator
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Key
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import ref
 
 from effactor import events
-from effactor.arguments import count
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.kernel.thread_check import check_here
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,31 +10,25 @@ from uuid import UUID
 
 from typing_extensions import override
 
-from effactor.actors.ref import binding_of
+from effactor import programs as ops
+from effactor._quoting import quoted
+from effactor.actors._ref import binding_of
 from effactor.errors import ActorNotFound, ActorStopped, Deadlock
-from effactor.programs import operations as ops
-from effactor.programs.exits import Cancellation, Interrupted
-from effactor.programs.structure import function_name, is_program
-from effactor.traces.quoting import quoted
+from effactor.programs._exits import Cancellation, Interrupted
+from effactor.programs._structure import function_name, is_program
+from effactor_interpreters.fibers.operation_table import ENGINE
+from effactor_interpreters.fibers.signals import FATAL, SUSPENDED, AtOnce, OperationFailed
+from effactor_interpreters.fibers.timeouts import sleep
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.asking.ask import awaiting, enter_in_envelope
 from effactor_interpreters.runtime.asking.asker import Asker
 from effactor_interpreters.runtime.asking.deadlines import patience
 from effactor_interpreters.runtime.asking.inline import enter
+from effactor_interpreters.runtime.context import ephemeral_inline, stream
 from effactor_interpreters.runtime.context.become import BECOMING
 from effactor_interpreters.runtime.context.timers import SCHEDULING
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
-from effactor_interpreters.runtime.engine.concurrency.timeouts import sleep
-from effactor_interpreters.runtime.engine.fibers.signals import (
-    FATAL,
-    SUSPENDED,
-    AtOnce,
-    OperationFailed,
-)
-from effactor_interpreters.runtime.engine.operation_table import ENGINE
-from effactor_interpreters.runtime.ephemeral import inline, stream
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.death_watch import WATCHING
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.mailbox.stash import STASHING
@@ -49,14 +43,15 @@ from effactor_interpreters.runtime.messages.replies import (
     new_reply,
 )
 from effactor_interpreters.runtime.messages.system_messages import START, unwanted
-from effactor_interpreters.runtime.streams.operations import STREAMING
+from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.streamed_replies.operations import STREAMING
 from effactor_interpreters.runtime.topics.operations import TOPICS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.ref import ActorRef
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
 
 _LOG = logging.getLogger("effactor.program")
@@ -241,9 +236,11 @@ class _SpawnWait(LifecycleWait):
 
 OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **ENGINE,
-    AtOnce: cast("Any", inline.ask_at_once),  # no operation: the engine calls it otherwise
+    AtOnce: cast(
+        "Any", ephemeral_inline.ask_at_once
+    ),  # no operation: the engine calls it otherwise
     ops.Ask: _ask,
-    ops.AskEphemeral: inline.ask,
+    ops.AskEphemeral: ephemeral_inline.ask,
     ops.Tell: _tell,
     ops.Stop: _stop,
     ops.Join: _join,

@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, override
 
-from effactor.actors.settings.spawn_options import DEFAULT
-from effactor.actors.settings.supervision import Directive, OneForOneStrategy
-from effactor.programs.operations.arguments import check_spawn
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.actors._spawn_options import DEFAULT
+from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor.programs._arguments import check_spawn
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.runtime.system.system import System, world_here
 
 if TYPE_CHECKING:
-    from effactor.actors.actor import Actor
-    from effactor.actors.ref import ActorRef
-    from effactor.actors.settings.spawn_options import Props
-    from effactor.actors.settings.supervision import SupervisorStrategy
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import ActorRef
+    from effactor.actors._spawn_options import Props
+    from effactor.actors._supervision import SupervisorStrategy
 
 M = TypeVar("M")
 

@@ -16,16 +16,16 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from typing_extensions import TypeVar, override
 
 from effactor import events
-from effactor.actors.actor import Actor
-from effactor.actors.ref import ActorRef, Unbound, binding_of
-from effactor.actors.remote_address import remote_address
-from effactor.actors.settings.pool import Pool
-from effactor.actors.settings.spawn_options import DEFAULT
+from effactor._quoting import quoted
+from effactor.actors._actor import Actor
+from effactor.actors._pool import Pool
+from effactor.actors._ref import ActorRef, Unbound, binding_of
+from effactor.actors._remote_address import remote_address
+from effactor.actors._spawn_options import DEFAULT
 from effactor.errors import ActorNotFound, ActorStopped, NameTaken
-from effactor.programs.operations.arguments import check_spawn, is_name
-from effactor.topics.subscription import subscription_of
-from effactor.traces.quoting import quoted
-from effactor.traces.wording import brief
+from effactor.programs._arguments import check_spawn, is_name
+from effactor.topics._subscription import subscription_of
+from effactor.traces._wording import brief
 from effactor_interpreters.runtime.actors.configured import configure_later, configured
 from effactor_interpreters.runtime.actors.missing import MissingActor
 from effactor_interpreters.runtime.actors.plain import PlainCell
@@ -33,10 +33,6 @@ from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.asking.asker import join
 from effactor_interpreters.runtime.context.context import CellContext
 from effactor_interpreters.runtime.dispatch.driver import Driver
-from effactor_interpreters.runtime.kernel.closed_mailbox import why_stopped
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.scheduler import Scheduler
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.instance import stop_is_coming
 from effactor_interpreters.runtime.lifecycle.restart_limits import Restarts
 from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped, stopper
@@ -50,15 +46,19 @@ from effactor_interpreters.runtime.messages.dead_letters import (
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, unwanted
+from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.shutdown.phases import Shutdown
 from effactor_interpreters.runtime.system.names import NAMELESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.ref import Binding, StopManner
-    from effactor.actors.settings.spawn_options import Props
-    from effactor.actors.settings.supervision import SupervisorStrategy
+    from effactor.actors._ref import Binding, StopManner
+    from effactor.actors._spawn_options import Props
+    from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.system.system import System

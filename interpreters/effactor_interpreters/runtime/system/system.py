@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor.actors.settings.supervision import a_strategy
-from effactor.arguments import count, seconds, waiting_time
-from effactor.topics.broker import Broker
-from effactor.traces.quoting import quoted
+from effactor._arguments import count, seconds, waiting_time
+from effactor._quoting import quoted
+from effactor.actors._supervision import a_strategy
+from effactor.topics._broker import Broker
+from effactor_interpreters.fibers.wait_queues import Contents
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
-from effactor_interpreters.runtime.engine.concurrency.wait_queues import Contents
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.names import NAMELESS
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from concurrent.futures import Executor
 
-    from effactor.actors.ref import ActorRef
-    from effactor.actors.settings.supervision import SupervisorStrategy
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.kernel.run import Run
+    from effactor.actors._ref import ActorRef
+    from effactor.actors._supervision import SupervisorStrategy
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.world import World

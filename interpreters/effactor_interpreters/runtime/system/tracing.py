@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, final
 
 from effactor import events
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:

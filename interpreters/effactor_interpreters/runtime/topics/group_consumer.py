@@ -7,15 +7,15 @@ from contextvars import Context
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor.actors.messages.envelope import SendOptions
+from effactor._quoting import quoted
+from effactor.actors._envelope import SendOptions
 from effactor.errors import MailboxFull, MessageDropped, Unhandled
-from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
 
 if TYPE_CHECKING:
-    from effactor.topics.broker import Batch, Broker
-    from effactor.topics.subscription import Subscription
+    from effactor.topics._broker import Batch, Broker
+    from effactor.topics._subscription import Subscription
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
-from effactor.streams.stream import unacknowledged
+from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.messages.dead_letters import SLOW
-from effactor_interpreters.runtime.streams.early_exit import Pulled, on_its_thread
+from effactor_interpreters.runtime.streamed_replies.early_exit import Pulled, on_its_thread
 
 if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable, Iterator
 
-    from effactor.topics.broker import Batch
-    from effactor.topics.subscription import Subscription
+    from effactor.topics._broker import Batch
+    from effactor.topics._subscription import Subscription
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from effactor.streams.joins import Late
-from effactor.topics.operations import Publish, Subscribe, Subscribers
+from effactor.streams._joins import Late
+from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
 from effactor_interpreters.runtime.messages.addresses import receiver
@@ -14,8 +14,8 @@ from effactor_interpreters.runtime.messages.dead_letters import LATE
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.ref import ActorRef
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.fiber import Fiber
 
 
 def _publish(operation: Publish, fiber: Fiber) -> Any:

@@ -6,13 +6,13 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from effactor.actors.messages.envelope import SendOptions
+from effactor._quoting import quoted
+from effactor._type_hints import named
+from effactor.actors._envelope import SendOptions
 from effactor.errors import Undecodable
-from effactor.topics.codecs import Codec, Encoded
-from effactor.topics.subscription import route
-from effactor.topics.topic import Topic
-from effactor.traces.quoting import quoted
-from effactor.type_hints import named
+from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._subscription import route
+from effactor.topics._topic import Topic
 from effactor_interpreters.brokers.memory import MemoryBroker
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
@@ -24,9 +24,9 @@ from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.topics.broker import Batch, Broker, Member
-    from effactor.topics.subscription import Subscription
-    from effactor.topics.topic import Key
+    from effactor.topics._broker import Batch, Broker, Member
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Key
     from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.system.system import System
 

@@ -3,5 +3,5 @@
 Belongs here: the registry that users call, starting a virtual actor again while messages wait
 for it, storing the ids of active ones.
 Does not belong here: the classes `VirtualId` and `RegistryStore` (they are in
-`effactor.actors.virtual`); actors that exist for one ask (that is in `ephemeral`).
+`effactor.actors`); actors that exist for one ask (that is in `ephemeral`).
 """

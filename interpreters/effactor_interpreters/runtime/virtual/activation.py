@@ -11,26 +11,26 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.actors.settings.mailboxes import Full
+from effactor._quoting import quoted
+from effactor.actors._mailboxes import Full
 from effactor.errors import ActiveElsewhere, ActorStopped, MailboxFull
-from effactor.traces.quoting import quoted
+from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.actors.router import PATIENCE
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.kernel.coroutines import coroutine
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.messages.dead_letters import UNDELIVERED, Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.outcomes import as_raised
 from effactor_interpreters.runtime.messages.replies import Callback, handler_failed, redirect
 from effactor_interpreters.runtime.messages.system_messages import START, SystemMessage
+from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.messages.envelope import MessageKind
-    from effactor.actors.settings.spawn_options import Props
-    from effactor.actors.virtual.ids import VirtualId
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import MessageKind
+    from effactor.actors._ids import VirtualId
+    from effactor.actors._spawn_options import Props
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.virtual.active_actors import Activations

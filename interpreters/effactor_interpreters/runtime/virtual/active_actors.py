@@ -6,24 +6,24 @@ from contextvars import copy_context
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.actors.settings.mailboxes import FifoInbox
-from effactor.actors.settings.spawn_options import props
-from effactor.actors.virtual.ids import VirtualId, name_of
+from effactor.actors._ids import VirtualId, name_of
+from effactor.actors._mailboxes import FifoInbox
+from effactor.actors._spawn_options import props
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
 from effactor_interpreters.runtime.lifecycle.termination import close, stopped
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 from effactor_interpreters.runtime.virtual.activation import Activation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from contextvars import Context
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.settings.spawn_options import SpawnOptions
-    from effactor.actors.settings.stop_policy import AfterIdle
-    from effactor.actors.virtual.registry_store import RegistryStore
+    from effactor.actors._actor import Actor
+    from effactor.actors._registry_store import RegistryStore
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._stop_policy import AfterIdle
     from effactor_interpreters.runtime.system.system import System
 
 

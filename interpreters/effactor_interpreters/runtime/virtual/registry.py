@@ -5,14 +5,14 @@ from __future__ import annotations
 import inspect
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.actors.settings.stop_policy import AfterIdle
-from effactor.actors.virtual.ids import VirtualId, name_of
-from effactor.actors.virtual.registry_store import RegistryStore
-from effactor.arguments import number
-from effactor.traces.quoting import quoted
+from effactor._arguments import number
+from effactor._quoting import quoted
+from effactor.actors._ids import VirtualId, name_of
+from effactor.actors._registry_store import RegistryStore
+from effactor.actors._stop_policy import AfterIdle
 from effactor_interpreters.runtime.asking.asker import join
-from effactor_interpreters.runtime.kernel.thread_check import check_here
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.virtual.active_actors import Activations
 from effactor_interpreters.runtime.virtual.sending import Messages
@@ -20,7 +20,7 @@ from effactor_interpreters.runtime.virtual.sending import Messages
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors.actor import Actor
+    from effactor.actors._actor import Actor
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 
 

@@ -6,26 +6,26 @@ from typing import TYPE_CHECKING, Any, overload
 
 from typing_extensions import TypeVar, Unpack
 
-from effactor.actors.settings.spawn_options import SpawnOptions, props
-from effactor.actors.virtual.ids import name_of
-from effactor.arguments import count, waiting_time
-from effactor.programs.operations.arguments import check_options
-from effactor.programs.operations.sending import free_ask, free_tell
-from effactor.programs.operations.streams import CREDITS, free_ask_stream
-from effactor_interpreters.runtime.kernel.coroutines import known_as
+from effactor._arguments import count, waiting_time
+from effactor.actors._ids import name_of
+from effactor.actors._spawn_options import SpawnOptions, props
+from effactor.programs._arguments import check_options
+from effactor.programs._replies import CREDITS, free_ask_stream
+from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.runtime.messages.addresses import Address
-from effactor_interpreters.runtime.streams.consumer import ReplyStream, stream_to
+from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream, stream_to
 from effactor_interpreters.runtime.system import actor_system
 
 if TYPE_CHECKING:
-    from effactor.actors.actor import Actor
-    from effactor.actors.messages.envelope import SendOptions
-    from effactor.actors.messages.message import Query
-    from effactor.actors.ref import ActorRef, ReplyIterator
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef, ReplyIterator
     from effactor.errors import AskFailed
-    from effactor.programs.operations.streams import Replies
-    from effactor.programs.program import Program
-    from effactor_interpreters.runtime.streams.stream import Stream
+    from effactor.programs._program import Program
+    from effactor.programs._replies import Replies
+    from effactor_interpreters.runtime.streamed_replies.stream import Stream
     from effactor_interpreters.runtime.virtual.active_actors import Activations
 
 M = TypeVar("M")
@@ -213,7 +213,7 @@ class Messages:
         The arguments are those of `ask_stream`.
 
         Returns:
-            A program that returns the `Replies`, as `effactor.free_ask_stream` does.
+            A program that returns the `Replies`, as `effactor.programs.free_ask_stream` does.
         """
         ref = self._address("free_ask_stream", cls, id, message, how)
         return free_ask_stream(ref, message, timeout=timeout, credits=credits, options=options)

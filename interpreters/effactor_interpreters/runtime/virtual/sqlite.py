@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import TypeVar, override
 
-from effactor.actors.virtual.registry_store import RegistryStore
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.actors._registry_store import RegistryStore
 
 if TYPE_CHECKING:
     import os

@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from effactor.arguments import number
-from effactor.faults.budget import check_faults
-from effactor.faults.fault import KINDS
-from effactor.traces.quoting import quoted
+from effactor._arguments import number
+from effactor._quoting import quoted
+from effactor.faults._budget import check_faults
+from effactor.faults._fault import KINDS
 from effactor_interpreters.simulation.events.ordering import check_delivery
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from effactor.faults.budget import Faults
-    from effactor.faults.fault import Kind
+    from effactor.faults._budget import Faults
+    from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.ordering import Order
 

@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 if TYPE_CHECKING:
-    from effactor.faults.fault import Recorded
+    from effactor.faults._fault import Recorded
     from effactor_interpreters.simulation.events.events import Event
 
 Mode: TypeAlias = Literal["strict", "places", "guided"]

@@ -18,10 +18,10 @@ import zlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, get_args
 
+from effactor._quoting import quoted
 from effactor.errors import BadToken
-from effactor.faults.clocks import check_clock
-from effactor.faults.fault import RECORDED
-from effactor.traces.quoting import quoted
+from effactor.faults._clocks import check_clock
+from effactor.faults._fault import RECORDED
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
     Deviation,
@@ -34,7 +34,7 @@ from effactor_interpreters.simulation.events.ordering import ORDERS, Order
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable
 
-    from effactor.traces.record import Kind
+    from effactor.traces._record import Kind
 
 TimeMode = Literal["async", "latency", "bounded"]
 

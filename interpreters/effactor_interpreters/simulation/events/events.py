@@ -12,9 +12,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from typing_extensions import override
 
-from effactor.traces.wording import brief
+from effactor.traces._wording import brief
 from effactor_interpreters.runtime.dispatch.single_step import handle
-from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.lifecycle.death_watch import DeathNotice
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
@@ -30,15 +29,16 @@ from effactor_interpreters.runtime.messages.system_messages import (
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.runtime.scheduling.states import IDLE
 from effactor_interpreters.simulation.events.timers import ending
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.traces.record import Kind
+    from effactor.traces._record import Kind
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.kernel.run import Run
+    from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias, get_args
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.simulation.events.events import SCENARIO, Delivery, Return
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.kernel.run import Run
+    from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.simulation.events.events import Event
 
 Order: TypeAlias = Literal["fifo", "causal", "unordered"]

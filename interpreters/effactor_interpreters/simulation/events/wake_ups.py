@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Sequence
     from types import FrameType
 
-    from effactor.traces.record import Kind
+    from effactor.traces._record import Kind
     from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.sandbox.loop import Callback
     from effactor_interpreters.simulation.world.world import SimulatedWorld

@@ -13,15 +13,15 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._quoting import quoted
 from effactor.errors import NonDeterminism
-from effactor.traces.canonical import canonical
-from effactor.traces.quoting import quoted
-from effactor.traces.wording import sentence, shown
+from effactor.traces._canonical import canonical
+from effactor.traces._wording import sentence, shown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.scenario.run import Run
 
 _NEARBY: Final = 100  # records in which a changed order shows

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
+from effactor._quoting import quoted
+from effactor._redaction import without
 from effactor.errors import NonDeterminism, Violation
-from effactor.traces.html import for_notebooks
-from effactor.traces.quoting import quoted
-from effactor.traces.redaction import without
+from effactor.traces._html import for_notebooks
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -47,11 +47,11 @@ from effactor_interpreters.simulation.strategies import strategy_of
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.faults.budget import Faults
-    from effactor.programs.program import Program
-    from effactor.traces.record import TraceRecord
-    from effactor.traces.redaction import Redact
-    from effactor.traces.trace import Trace
+    from effactor._redaction import Redact
+    from effactor.faults._budget import Faults
+    from effactor.programs._program import Program
+    from effactor.traces._record import TraceRecord
+    from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.ordering import Order
     from effactor_interpreters.simulation.scenario.run import Run, Scenario

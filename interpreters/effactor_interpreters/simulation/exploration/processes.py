@@ -19,7 +19,7 @@ from threading import Thread
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.simulation.exploration.search import Found, key_of, search
 from effactor_interpreters.simulation.scenario.arguments import check_count, scenario_name
 from effactor_interpreters.simulation.strategies import strategy_of

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal, overload
 
 from typing_extensions import TypeVar
 
+from effactor._quoting import quoted
 from effactor.errors import Livelock, NonDeterminism
-from effactor.traces.quoting import quoted
-from effactor.traces.wording import shown
+from effactor.traces._wording import shown
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration.audit import difference
@@ -25,7 +25,7 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, repeat
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor.programs.program import Program
+    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.token import Recording
     from effactor_interpreters.simulation.scenario.run import Run, Scenario
     from effactor_interpreters.simulation.scenario.simulation import Simulation

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor.traces.quoting import class_of, quoted, repr_fields
+from effactor._quoting import class_of, quoted, repr_fields
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script_chooser import Retracing
 from effactor_interpreters.simulation.choices.token import decode

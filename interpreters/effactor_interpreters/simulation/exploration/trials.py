@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.errors import NonDeterminism
-    from effactor.programs.program import Program
+    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Mode, Script
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.choices.token import TimeMode

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.runtime.engine.virtual_clock import SECOND
+from effactor_interpreters.fibers.virtual_clock import SECOND
 from effactor_interpreters.simulation.events.events import Delivery
 from effactor_interpreters.simulation.faults.events import in_words
 from effactor_interpreters.simulation.faults.messages import (

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.simulation.events.events import Event, short
 
 if TYPE_CHECKING:
-    from effactor.traces.record import Kind as RecordKind
+    from effactor.traces._record import Kind as RecordKind
     from effactor_interpreters.simulation.choices.script import RecordedFault
 
 OUTSIDE_CALLS: Final = {

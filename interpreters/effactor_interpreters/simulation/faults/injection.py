@@ -7,12 +7,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
-from effactor.faults.fault import OUTCOMES
-from effactor.faults.recoverable import Situation
-from effactor.faults.sides import BOTH_WAYS, ONE_WAY
-from effactor_interpreters.runtime.engine.virtual_clock import SECOND
-from effactor_interpreters.runtime.kernel.states import STOPPED
+from effactor.faults._fault import OUTCOMES
+from effactor.faults._recoverable import Situation
+from effactor.faults._sides import BOTH_WAYS, ONE_WAY
+from effactor_interpreters.fibers.virtual_clock import SECOND
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.simulation.choices.script import RecordedFault, identity
 from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing
 from effactor_interpreters.simulation.faults.actions import perform
@@ -29,8 +29,8 @@ from effactor_interpreters.simulation.faults.state import Cut, FaultState
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.faults.budget import Faults
-    from effactor.faults.fault import Fault, Kind, Recorded
+    from effactor.faults._budget import Faults
+    from effactor.faults._fault import Fault, Kind, Recorded
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.choices.script import Mode
     from effactor_interpreters.simulation.events.timers import VirtualTimer

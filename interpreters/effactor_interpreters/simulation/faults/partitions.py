@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 from typing import TYPE_CHECKING, Final
 
-from effactor.faults.sides import BOTH_WAYS, ONE_WAY
+from effactor.faults._sides import BOTH_WAYS, ONE_WAY
 from effactor_interpreters.simulation.faults.state import Cut
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor.faults.fault import Kind
+    from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.faults.events import FaultEvent

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.pool import PoolRouter
-from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
-from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.scheduler import Scheduler
-from effactor_interpreters.runtime.kernel.states import IDLE
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+from effactor_interpreters.runtime.scheduling.states import IDLE
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Delivery,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor.traces.wording import brief
+from effactor.traces._wording import brief
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.folding import fold
@@ -12,8 +12,8 @@ from effactor_interpreters.simulation.reports.folding import fold
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from effactor.traces.record import TraceRecord
-    from effactor.traces.trace import Trace
+    from effactor.traces._record import TraceRecord
+    from effactor.traces._trace import Trace
 
 _ROWS: Final = 24
 _COLUMNS: Final = 6

@@ -11,10 +11,10 @@ from shutil import get_terminal_size
 from textwrap import wrap
 from typing import TYPE_CHECKING, Final
 
+from effactor._quoting import one_line, text_of, without_addresses
 from effactor.errors import NonDeterminism, Violation
-from effactor.traces.mermaid import to_mermaid
-from effactor.traces.quoting import one_line, text_of, without_addresses
-from effactor.traces.trace import Trace
+from effactor.traces._mermaid import to_mermaid
+from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL
 from effactor_interpreters.simulation.reports.diagram import DRAWN, SHOWN, sequence
 from effactor_interpreters.simulation.reports.folding import fold
@@ -26,7 +26,7 @@ from effactor_interpreters.simulation.sandbox.recursion import in_traceback
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
 
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.exploration.explore import Failure
     from effactor_interpreters.simulation.exploration.states import Watched
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from effactor.traces.wording import brief
+from effactor.traces._wording import brief
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
 
 _LONGEST: Final = 32
 """Records in a round, at most."""

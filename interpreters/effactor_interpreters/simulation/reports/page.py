@@ -12,7 +12,7 @@ from html import escape
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
-from effactor.traces.quoting import one_line
+from effactor._quoting import one_line
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.reports.diagram import ARROWS, SHOWN, label, note
 from effactor_interpreters.simulation.reports.folding import Folded, fold
@@ -20,7 +20,7 @@ from effactor_interpreters.simulation.reports.folding import Folded, fold
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
 
 _TEXT: Final = 160  # characters of a step
 _EQUAL: Final = 8  # steps before the first difference that are shown

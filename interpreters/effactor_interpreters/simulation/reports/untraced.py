@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Final
 from typing_extensions import override
 
 from effactor.errors import Deadlock
-from effactor.traces.record import TraceRecord
-from effactor.traces.trace import Trace
-from effactor.traces.wording import brief
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
+from effactor.traces._wording import brief
 from effactor_interpreters.simulation.events.events import short
 
 if TYPE_CHECKING:

@@ -6,13 +6,13 @@ import traceback
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from effactor.traces.wording import brief, sentence
+from effactor.traces._wording import brief, sentence
 from effactor_interpreters.simulation.events.events import Delivery, Firing, Return, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.sandbox.guard import is_machinery, is_users
 
 if TYPE_CHECKING:
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.events.events import Event
 
 EARLY: Final = ": the timer fired before a message arrived"

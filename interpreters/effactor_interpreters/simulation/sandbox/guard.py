@@ -25,8 +25,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.errors import Deadlock, EscapedEffect
-from effactor_interpreters.runtime.engine.fibers.notes import OWN_FOLDERS
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
+from effactor_interpreters.fibers.notes import OWN_FOLDERS
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy
 from effactor_interpreters.simulation.sandbox.active_world import (

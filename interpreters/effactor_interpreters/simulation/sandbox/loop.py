@@ -18,12 +18,12 @@ from weakref import ref
 
 from typing_extensions import TypeVar, override
 
+from effactor._quoting import quoted
 from effactor.errors import Livelock
-from effactor.traces.quoting import quoted
+from effactor_interpreters.fibers.notes import OWN_FOLDERS
+from effactor_interpreters.fibers.virtual_clock import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.engine.fibers.notes import OWN_FOLDERS
-from effactor_interpreters.runtime.engine.virtual_clock import SECOND
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT
 from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.fiber import Fiber
 
 _DEEP: Final = 1000
 """Calls inside of each other that count as endless: as many as Python allows functions."""

@@ -7,10 +7,10 @@ from functools import partial, update_wrapper
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, get_args
 
-from effactor.actors.ref import ActorRef
-from effactor.programs.names import name_of
-from effactor.programs.program import Program
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
+from effactor.programs._names import name_of
+from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.token import SEED_BITS, TimeMode
 
 if TYPE_CHECKING:

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor.consistency import History
+from effactor.consistency._history import History
 
 if TYPE_CHECKING:
-    from effactor.consistency.outcomes import Outcome
+    from effactor.consistency._outcomes import Outcome
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 

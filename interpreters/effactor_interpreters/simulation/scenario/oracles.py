@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from effactor.arguments import seconds
-from effactor.consistency import linearizable
+from effactor._arguments import seconds
+from effactor._quoting import quoted
+from effactor.consistency._linearizability import linearizable
 from effactor.errors import Violation
-from effactor.traces.quoting import quoted
 from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
 from effactor_interpreters.simulation.scenario.history import RecordedHistory
@@ -31,9 +31,9 @@ from effactor_interpreters.simulation.scenario.properties import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from effactor.actors.ref import ActorRef
-    from effactor.consistency import History, Model
-    from effactor.consistency.model import Partition
+    from effactor.actors._ref import ActorRef
+    from effactor.consistency._history import History
+    from effactor.consistency._model import Model, Partition
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
+from effactor._quoting import quoted
 from effactor.errors import Violation
-from effactor.traces.quoting import quoted
-from effactor_interpreters.runtime.engine.virtual_clock import SECOND
+from effactor_interpreters.fibers.virtual_clock import SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Callable

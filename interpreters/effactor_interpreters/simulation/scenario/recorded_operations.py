@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs import operations as ops
-from effactor.programs.operations.mailbox import Become, Stash, Unbecome, UnstashAll
-from effactor.programs.operations.scheduled_messages import CancelTimer, ScheduleOnce
+from effactor import programs as ops
+from effactor.programs._mailbox import Become, Stash, Unbecome, UnstashAll
+from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce
+from effactor_interpreters.fibers.coordination import COORDINATION
+from effactor_interpreters.fibers.signals import SUSPENDED, AtOnce
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.engine.concurrency.coordination import COORDINATION
-from effactor_interpreters.runtime.engine.fibers.signals import SUSPENDED, AtOnce
-from effactor_interpreters.runtime.ephemeral.stream import StartChild
-from effactor_interpreters.runtime.kernel.states import STASHED
+from effactor_interpreters.runtime.context.stream import StartChild
+from effactor_interpreters.runtime.scheduling.states import STASHED
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.traces.record import Kind
+    from effactor.traces._record import Kind
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 # Kind, target and subject, from the operation and its result. Asks, tells and stops

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, Generic, TypeAlias, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor.programs.operations.buggify import decides
-from effactor.traces.html import for_notebooks
-from effactor.traces.quoting import error_text, quoted
-from effactor.traces.record import TraceRecord
-from effactor.traces.trace import Trace
+from effactor._quoting import error_text, quoted
+from effactor.programs._buggify import decides
+from effactor.traces._html import for_notebooks
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -41,8 +41,8 @@ from effactor_interpreters.simulation.world.world import SimulatedWorld
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
 
-    from effactor.faults.budget import Faults
-    from effactor.programs.program import Program
+    from effactor.faults._budget import Faults
+    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Mode, Script
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.events.ordering import Order
@@ -188,7 +188,7 @@ class Run(Generic[A]):
     @property
     def digest(self) -> str:
         """Hash of the trace and the result. The same token gives the same digest everywhere."""
-        from effactor.traces.canonical import canonical, digest
+        from effactor.traces._canonical import canonical, digest
 
         return digest(self.trace, canonical(self.error if self.error is not None else self.value))
 

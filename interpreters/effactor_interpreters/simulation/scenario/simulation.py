@@ -11,24 +11,24 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor.actors.ref import ActorRef, binding_of
-from effactor.actors.settings.spawn_options import props
-from effactor.arguments import number, seconds
+from effactor._arguments import number, seconds
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef, binding_of
+from effactor.actors._spawn_options import props
 from effactor.errors import ActorNotFound, Deadlock, Livelock
-from effactor.faults.clocks import check_clock
-from effactor.faults.sides import sides_of
-from effactor.programs.exits import Interrupted
-from effactor.programs.operations.arguments import a_ref, check_spawn
-from effactor.programs.program import Program
-from effactor.programs.structure import a_program
-from effactor.traces.quoting import quoted
+from effactor.faults._clocks import check_clock
+from effactor.faults._sides import sides_of
+from effactor.programs._arguments import a_ref, check_spawn
+from effactor.programs._exits import Interrupted
+from effactor.programs._program import Program
+from effactor.programs._structure import a_program
+from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.engine.synchronous import answer_of
-from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.states import STOPPED
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.system_messages import START
+from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.simulation.faults.state import Cut
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
@@ -41,8 +41,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
     from contextvars import Context
 
-    from effactor.actors.actor import Actor
-    from effactor.actors.settings.spawn_options import SpawnOptions
+    from effactor.actors._actor import Actor
+    from effactor.actors._spawn_options import SpawnOptions
     from effactor_interpreters.simulation.faults.state import FaultState
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.simulation.world.world import SimulatedWorld

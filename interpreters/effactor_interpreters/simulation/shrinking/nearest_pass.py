@@ -7,18 +7,18 @@ from dataclasses import replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._quoting import one_line
 from effactor.errors import Livelock
-from effactor.traces.canonical import canonical
-from effactor.traces.quoting import one_line
-from effactor.traces.wording import brief
+from effactor.traces._canonical import canonical
+from effactor.traces._wording import brief
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.reports.words import first
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor.traces.record import TraceRecord
-    from effactor.traces.trace import Trace
+    from effactor.traces._record import TraceRecord
+    from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.choices.script import Script
     from effactor_interpreters.simulation.scenario.run import Run
 

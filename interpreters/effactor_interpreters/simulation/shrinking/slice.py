@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor.errors import Deadlock, Livelock, Violation
-from effactor.programs.program import Program
+from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.tape import Following
 from effactor_interpreters.simulation.events.events import SCENARIO, Beginning
 from effactor_interpreters.simulation.footprints.footprint import process
@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.footprints.recorder import Footprints
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from effactor.traces.record import TraceRecord
+    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.choices.tape import Chooser
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.footprints.footprint import Object

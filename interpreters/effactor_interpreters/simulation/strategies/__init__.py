@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.traces.quoting import quoted
+from effactor._quoting import quoted
 from effactor_interpreters.simulation.strategies.dpor import PartialOrderReduction
 from effactor_interpreters.simulation.strategies.pct import ProbabilisticConcurrencyTesting
 from effactor_interpreters.simulation.strategies.portfolio import Portfolio

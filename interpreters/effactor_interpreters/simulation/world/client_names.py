@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any, Final
 
-from effactor.traces.wording import brief
+from effactor.traces._wording import brief
 
 RECORDING: Final = "/_recorded#"
 """How the paths of such programs begin."""

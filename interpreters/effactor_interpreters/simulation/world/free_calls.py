@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor.faults.fault import called
+from effactor.faults._fault import called
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
 

@@ -14,9 +14,9 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
-from effactor.actors.messages.message import Message
-from effactor.actors.ref import ActorRef
-from effactor.traces.fields import names_of
+from effactor._fields import names_of
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+from effactor_interpreters.fibers.fiber import Fiber
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor.errors import MessageChanged, Unhandled, is_one_of
-from effactor.traces.wording import brief
-from effactor_interpreters.runtime.engine.fibers.notes import note
+from effactor.traces._wording import brief
+from effactor_interpreters.fibers.notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import names_error
 
 if TYPE_CHECKING:

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.coordination.queue import QueueDone, QueueJoin
-from effactor.coordination.semaphore import SemaphoreAcquire, SemaphoreRelease
+from effactor.coordination._queue import QueueDone, QueueJoin
+from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.errors import Deadlock
-from effactor.programs.program import Always, FlatMap
+from effactor.programs._program import Always, FlatMap
+from effactor_interpreters.fibers.branches import branches_of
+from effactor_interpreters.fibers.forks import ForkWait
+from effactor_interpreters.fibers.frames import ENSURE, SCOPE
+from effactor_interpreters.fibers.wait_queues import Waiting
 from effactor_interpreters.runtime.dispatch.driver import Driver
-from effactor_interpreters.runtime.engine.concurrency.forks import ForkWait
-from effactor_interpreters.runtime.engine.concurrency.wait_queues import Waiting
-from effactor_interpreters.runtime.engine.fibers.branches import branches_of
-from effactor_interpreters.runtime.engine.fibers.frames import ENSURE, SCOPE
 from effactor_interpreters.runtime.messages.envelope import opened
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
@@ -26,10 +26,10 @@ from effactor_interpreters.simulation.world.asyncio_waits import AsyncioWait
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from effactor.coordination.handle import Handle
+    from effactor.coordination._handle import Handle
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
 

@@ -13,20 +13,16 @@ import sys
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any
 
+from effactor._quoting import quoted
 from effactor.errors import Livelock, MailboxFull
-from effactor.traces.quoting import quoted
-from effactor.traces.record import TraceRecord
-from effactor.traces.wording import brief
+from effactor.traces._record import TraceRecord
+from effactor.traces._wording import brief
+from effactor_interpreters.fibers.notes import reported
+from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.fibers.virtual_clock import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread, outside_threads
-from effactor_interpreters.runtime.engine.fibers.notes import reported
-from effactor_interpreters.runtime.engine.fibers.signals import FATAL
-from effactor_interpreters.runtime.engine.virtual_clock import SECOND
-from effactor_interpreters.runtime.kernel.current_task import current_tasks
-from effactor_interpreters.runtime.kernel.run import Run
-from effactor_interpreters.runtime.kernel.states import IDLE
-from effactor_interpreters.runtime.kernel.thread_check import elsewhere
 from effactor_interpreters.runtime.lifecycle.death_watch import DeathNotice
 from effactor_interpreters.runtime.messages.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
@@ -35,6 +31,10 @@ from effactor_interpreters.runtime.messages.system_messages import (
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.states import IDLE
+from effactor_interpreters.runtime.scheduling.thread_check import elsewhere
 from effactor_interpreters.runtime.shutdown.abandon import abandon
 from effactor_interpreters.runtime.shutdown.quiescence import is_busy
 from effactor_interpreters.runtime.system.names import Names
@@ -88,8 +88,8 @@ if TYPE_CHECKING:
     from random import Random
 
     from effactor.errors import Deadlock, EscapedEffect, Violation
-    from effactor.traces.record import Kind
-    from effactor_interpreters.runtime.engine.fibers.fiber import Fiber
+    from effactor.traces._record import Kind
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault

@@ -1,0 +1,250 @@
+"""Quote values in errors, log lines, notes and reports: short, whatever their repr does.
+
+A message may hold a megabyte, or have a repr that raises. What its class keeps out of its repr
+stays out. As with the standard library's `reprlib`, large values are not written out to be cut.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+from collections import Counter, OrderedDict, defaultdict, deque
+from functools import lru_cache
+from itertools import islice
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor._printable import printable
+from effactor._redaction import redacted, redacting
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+_ITEMS: Final = 20  # of a container
+_LEVELS: Final = 4  # of containers inside containers
+_WHOLE: Final = 1_000_000  # characters of a value in which something is to be redacted
+_SORTED: Final = 1_000  # items of a set that are put in order
+_BITS: Final = 10_000  # Python refuses to write much larger integers in decimal
+
+_CREDENTIALS: Final = re.compile(r"://[^/\s:@]*:[^/\s]*@")
+_ADDRESS: Final = re.compile(r" at 0x[0-9A-Fa-f]+")
+
+
+def quoted(value: Any, width: int = 200) -> str:
+    """Write a value as its repr does, but short.
+
+    Args:
+        value: Any value.
+        width: Most characters.
+
+    Returns:
+        One line, without memory addresses. `...` stands for what is left out, `<Type>` for a value
+        whose repr raises.
+    """
+    return one_line(_write(value, _WHOLE if redacting() else width, 0), width)
+
+
+def error_text(error: object, width: int = 400) -> str:
+    """Write an error as the last line of a traceback does.
+
+    Args:
+        error: An exception, or another value with which a program failed.
+        width: Most characters.
+
+    Returns:
+        One line, such as `ValueError: no such item`.
+    """
+    name = type(error).__name__
+    if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
+        # It would write out its arguments.
+        error = error.args[0] if len(error.args) == 1 else error.args or ""
+    if isinstance(error, BaseException):
+        text = text_of(error)
+    else:
+        text = error if isinstance(error, str) else quoted(error, width)
+    return one_line(without_addresses(f"{name}: {text}" if text else name), width)
+
+
+def text_of(error: BaseException) -> str:
+    """Return the text of an exception, whole; `<Type>` if that raises."""
+    return redacted(_guarded(str, error))
+
+
+def one_line(text: str, width: int) -> str:
+    """Put a text on one line.
+
+    Args:
+        text: Any text.
+        width: Most characters; longer text ends in `...`.
+
+    Returns:
+        The text without the credentials of URLs, and with a space for every character that cannot
+        be printed.
+    """
+    line = redacted(text)[: width + 1]  # cut first: a message may hold megabytes
+    if "://" in line:
+        line = _CREDENTIALS.sub("://***@", line)
+    if not line.isprintable():  # the usual case costs little
+        line = printable(line).replace("\n", " ")
+    return line if len(line) <= width else f"{line[: width - 3]}..."
+
+
+def without_addresses(text: str) -> str:
+    """Take memory addresses out of a repr.
+
+    Args:
+        text: Text such as `<Foo object at 0x7f01>`.
+
+    Returns:
+        Text such as `<Foo object>`.
+    """
+    return _ADDRESS.sub("", text)
+
+
+def class_of(value: object) -> Any:
+    """Return the class of a value, without what type checkers infer about it.
+
+    Args:
+        value: Any value.
+
+    Returns:
+        Its class.
+    """
+    return type(value)
+
+
+def repr_fields(value: Any) -> list[tuple[str, Any]] | None:
+    """List the fields that a value's repr shows.
+
+    Args:
+        value: Any value.
+
+    Returns:
+        Pairs of name and value, for dataclasses, attrs, pydantic, msgspec and named tuples; None
+        for other classes, for those that have written a repr of their own, which may hide more,
+        and if a field cannot be read.
+    """
+    try:
+        names = names_in_repr(class_of(value))
+        if names is None:
+            return None
+        # What a pydantic model was given beyond its fields.
+        extra: dict[str, Any] = getattr(value, "__pydantic_extra__", None) or {}
+        return [(name, getattr(value, name)) for name in names] + sorted(extra.items())
+    except Exception:  # a property may raise anything
+        return None
+
+
+@lru_cache(maxsize=1024)
+def names_in_repr(cls: Any) -> tuple[str, ...] | None:
+    """List the names of the fields for which `repr_fields` has values, by class."""
+    owner: Any = next(base for base in cls.__mro__ if "__repr__" in base.__dict__)
+    made: Any = owner.__dict__["__repr__"]
+    code: Any = getattr(made, "__code__", None)
+    names: Any = None
+    if "__create_fn__" in getattr(getattr(made, "__wrapped__", made), "__qualname__", ""):
+        names = [field.name for field in dataclasses.fields(owner) if field.repr]
+    elif code is None:  # written in C, as that of msgspec's structs
+        names = getattr(cls, "__struct_fields__", None)
+    elif code.co_filename.startswith("<attrs generated"):
+        if all(isinstance(each.repr, bool) for each in owner.__attrs_attrs__):  # and no function
+            names = [each.name for each in owner.__attrs_attrs__ if each.repr]
+    elif made.__module__ == "collections":
+        names = getattr(cls, "_fields", None)
+    elif made.__module__ == "pydantic.main" == cls.__repr_args__.__module__:
+        names = [name for name, field in cls.__pydantic_fields__.items() if field.repr]
+    return None if names is None else tuple(names)
+
+
+def _write(value: Any, room: int, level: int) -> str:
+    """Write at least the first *room* characters of a value.
+
+    Args:
+        value: The value.
+        room: How many there is room for.
+        level: How many containers it is inside of.
+    """
+    if room <= 0:
+        return "..."
+    return _guarded(_WRITERS.get(type(value).__repr__, _other), value, room, level)
+
+
+def _guarded(write: Callable[..., str], value: Any, *more: int) -> str:
+    try:
+        return write(value, *more)
+    except KeyboardInterrupt:
+        raise
+    except BaseException:  # a user's repr may raise anything
+        return f"<{type(value).__name__}>"
+
+
+def _other(value: Any, room: int, level: int) -> str:
+    found = repr_fields(value)
+    if found is None:
+        return without_addresses(repr(value))
+    name = type(value).__qualname__
+    room -= len(name)
+    return f"{name}({_joined((f'{n}={_write(v, room, level)}' for n, v in found), room)})"
+
+
+def _error(value: BaseException, room: int, level: int) -> str:
+    name = type(value).__name__
+    room -= len(name)
+    return f"{name}({_joined((_write(each, room, level) for each in value.args), room)})"
+
+
+def _text(value: Any, room: int, _level: int) -> str:
+    return repr(value[:room])
+
+
+def _integer(value: int, _room: int, _level: int) -> str:
+    bits = value.bit_length()
+    return repr(value) if bits <= _BITS else f"<int of {bits} bits>"
+
+
+def _container(value: Any, room: int, level: int) -> str:
+    if not value:
+        return repr(value)
+    if level == _LEVELS:
+        return "..."
+    cls = class_of(value)
+    room, level = room - 1, level + 1
+    opening, closing = "{", "}"
+    texts: Iterable[str] = ()
+    if issubclass(cls, dict):
+        pairs = islice(value.items(), _ITEMS)
+        texts = (f"{_write(k, room, level)}: {_write(v, room, level)}" for k, v in pairs)
+    elif not issubclass(cls, set | frozenset):
+        opening, closing = ("(", ")") if issubclass(cls, tuple) else ("[", "]")
+        texts = (_write(each, room, level) for each in islice(value, _ITEMS))
+    elif len(value) <= _SORTED:
+        # All of them: the first few would be others under another hash seed.
+        texts = sorted(_write(each, room, level) for each in value)[:_ITEMS]
+    inside = _joined(texts, room)
+    if len(value) > _ITEMS:
+        inside = f"{inside}, ..." if inside else "..."
+    elif len(value) == 1 and opening == "(":
+        inside += ","
+    text = f"{opening}{inside}{closing}"
+    return text if cls in _PLAIN else f"{cls.__name__}({text})"
+
+
+def _joined(texts: Iterable[str], room: int) -> str:
+    """Join texts until there is no more room."""
+    written: list[str] = []
+    for text in texts:
+        written.append(text)
+        room -= len(text) + 2
+        if room < 0:
+            break
+    return ", ".join(written)
+
+
+_PLAIN: Final = (list, tuple, set, dict)
+_KINDS: Final[dict[type[Any], Callable[[Any, int, int], str]]] = {
+    **dict.fromkeys((str, bytes, bytearray), _text),
+    int: _integer,
+    BaseException: _error,
+    **dict.fromkeys((*_PLAIN, frozenset, deque, OrderedDict, defaultdict, Counter), _container),
+}
+# By the repr that a class has, perhaps from its base: one of its own is called.
+_WRITERS: Final = {kind.__repr__: write for kind, write in _KINDS.items()}

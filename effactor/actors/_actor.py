@@ -1,0 +1,534 @@
+"""`Actor`, the base class of actors, and `ActorContext`, the type of `self.context`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, overload
+
+from typing_extensions import TypeVar, Unpack, override
+
+from effactor.actors._behavior_builder import behavior_of
+from effactor.actors._orchestration import Orchestration
+from effactor.actors._scheduled_messages import Scheduling
+from effactor.actors._spawn_options import DEFAULT, Props, props
+from effactor.actors._stop_policy import StopMode
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterable, Mapping
+
+    from effactor.actors._behavior import Behavior
+    from effactor.actors._envelope import Envelope, SendOptions
+    from effactor.actors._mailboxes import Mailbox
+    from effactor.actors._message import Message, Query
+    from effactor.actors._middleware import Middleware
+    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._stop_policy import StopPolicy
+    from effactor.actors._supervision import SupervisorStrategy
+    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.programs._program import Program
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Topic
+
+A = TypeVar("A")
+E = TypeVar("E")
+In = TypeVar("In")
+M = TypeVar("M")
+Out = TypeVar("Out")
+R = TypeVar("R")
+M_contra = TypeVar("M_contra", contravariant=True, default=Any)
+
+
+class ActorContext(Orchestration, Scheduling, Protocol):
+    """The interface of `self.context`: information about an actor, and its operations."""
+
+    @property
+    def self_ref(self) -> ActorRef[Any]:
+        """The actor's own ref."""
+        ...
+
+    @property
+    def parent(self) -> ActorRef[Any] | None:
+        """The ref of the parent actor; None if the system spawned this actor."""
+        ...
+
+    @property
+    def children(self) -> Mapping[str, ActorRef[Any]]:
+        """Refs of the running children by name, in the order of their start."""
+        ...
+
+    @property
+    def message(self) -> Envelope:
+        """The envelope of the message that is being handled.
+
+        Raises:
+            RuntimeError: If no message is being handled, or the message has no envelope.
+        """
+        ...
+
+    @property
+    def system(self) -> Any:
+        """The `ActorSystem` of this actor."""
+        ...
+
+    def spawn(
+        self,
+        actor: Callable[[], Actor[M]],
+        name: str | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> Coroutine[Any, Any, ActorRef[M]]:
+        """Start a child actor; it stops when this actor stops.
+
+        Args:
+            actor: The actor's class, or a function without arguments that returns an actor.
+            name: Name among its siblings; None derives it from the class's name.
+            options: How the actor runs; see `SpawnOptions`.
+
+        Returns:
+            A coroutine. It returns the child's ref after the child's `on_started` has finished.
+        """
+        ...
+
+    def tell(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M] | str,
+        message: M,
+        *,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, None]:
+        """Send a message to an actor, or to a new temporary child.
+
+        Args:
+            target: A ref, a path, or the class (or factory) of a new child. The child needs a stop
+                policy.
+            message: The message.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A coroutine. It raises `TypeError` if the child's stop policy is `StopMode.NEVER`, and
+            `ActorNotFound` if no actor has the path.
+        """
+        ...
+
+    def stop_self(self, mode: StopManner = "graceful") -> Coroutine[Any, Any, None]:
+        """Stop this actor after it has handled the earlier messages; see `ref.stop`."""
+        ...
+
+    def run_free(self, program: Program[A, E]) -> Coroutine[Any, Any, A]:
+        """Run a program as this actor and return its result. A failure is raised."""
+        ...
+
+    def become(self, *handlers: Callable[[Any], Any]) -> None:
+        """Replace this actor's handlers, from the next message on; see `effactor.programs.become`.
+
+        Args:
+            handlers: Functions of one message, usually bound methods such as `self.locked`.
+
+        Raises:
+            TypeError: As `effactor.programs.become` does.
+            RuntimeError: If no handler of this actor is running, or one of *handlers* is
+                a method of another actor.
+        """
+        ...
+
+    def unbecome(self) -> None:
+        """Restore the handlers of the class, from the next message on.
+
+        Raises:
+            RuntimeError: If no handler of this actor is running.
+        """
+        ...
+
+    def unstash_all(self) -> int:
+        """Return all stashed messages to the front of the mailbox.
+
+        Returns:
+            The number of these messages; see `effactor.programs.unstash_all`.
+
+        Raises:
+            RuntimeError: If no handler of this actor is running.
+        """
+        ...
+
+    def watch(self, ref: ActorRef[Any]) -> None:
+        """Receive one `Terminated` message when another actor has stopped; see `free_watch`.
+
+        Args:
+            ref: The other actor. If it has already stopped, or never existed, `Terminated` arrives
+                at once. A repeated call has no effect.
+
+        Raises:
+            ValueError: If *ref* is this actor itself.
+            TypeError: If this actor has no handler for `Terminated`, or *ref* is not an `ActorRef`.
+        """
+        ...
+
+    def unwatch(self, ref: ActorRef[Any]) -> None:
+        """Stop watching another actor. A `Terminated` that is already sent does not arrive either.
+
+        Args:
+            ref: The other actor. If it is not watched, the call has no effect.
+
+        Raises:
+            TypeError: If *ref* is not an `ActorRef`.
+        """
+        ...
+
+
+_INHERITED: Final[Any] = object()
+"""Stands for an option of a class that is as in its base class."""
+
+
+class HasContext(Protocol):
+    """An object with a `context`, which the runtime sets."""
+
+    @property
+    def context(self) -> ActorContext:
+        """The actor's context: its ref, children, system and current message."""
+        ...
+
+
+class Actor(Generic[M_contra]):
+    """Base class of actors.
+
+    The type argument lists the message types: `class Counter(Actor[Inc | Get])`. Write a `@handler`
+    for each type, or one `on_receive` for all. A handler may be a `def` or an `async def`. If it
+    returns a `Program`, the program runs as this actor. An actor handles one message at a time.
+    """
+
+    # The runtime sets it after construction, so subclasses need not call
+    # `super().__init__()`.
+    __slots__ = ("_cell",)
+
+    # Tells the hooks of this class, which do nothing, from a subclass's own.
+    __effactor_root__: ClassVar[bool] = True
+
+    keep_children: ClassVar[bool] = False
+    """Whether the children outlive a restart of this actor. If so, `on_started` finds
+    them in `self.context.children`, and must not spawn them again."""
+
+    envelopes: ClassVar[bool | None] = None
+    """Whether its messages must come in envelopes, for `self.context.message`. None finds out
+    from the names that its methods use; say True where only a function elsewhere reads it."""
+
+    __effactor_behavior__: ClassVar[Behavior]
+    _cell: HasContext
+
+    __effactor_props__: ClassVar[Props] = DEFAULT
+
+    @override
+    def __init_subclass__(
+        cls,
+        *,
+        mailbox: Mailbox | None = _INHERITED,
+        middlewares: Iterable[Middleware] = _INHERITED,
+        dispatcher: str | None = _INHERITED,
+        reentrant: bool | None = _INHERITED,
+        concurrency: int | None = _INHERITED,
+        **kwargs: Any,
+    ) -> None:
+        """Check the handlers and build the dispatch table.
+
+        The options set defaults for all actors of the class, as in `class Hub(Actor[M],
+        reentrant=True)`. Missing options come from the base class. `spawn` can override them for
+        one actor.
+
+        Args:
+            mailbox: As in `SpawnOptions`, like the next four options.
+            middlewares: The middleware, outermost first.
+            dispatcher: The dispatcher of `def` handlers.
+            reentrant: Whether the handlers of one actor may overlap without a limit.
+            concurrency: The maximum number of overlapping handlers.
+            kwargs: Arguments for other base classes.
+        """
+        super().__init_subclass__(**kwargs)
+        options: Any = {
+            "mailbox": mailbox,
+            "middlewares": middlewares,
+            "dispatcher": dispatcher,
+            "reentrant": reentrant,
+            "concurrency": concurrency,
+        }
+        said: Any = {name: value for name, value in options.items() if value is not _INHERITED}
+        declared = props(cls.__qualname__, said)
+        if declared is not DEFAULT:
+            cls.__effactor_props__ = declared.over(cls.__effactor_props__)
+        cls.__effactor_behavior__ = behavior_of(cls)
+
+    @property
+    def context(self) -> ActorContext:
+        """The actor's context, with its ref, children, system and current message.
+
+        Raises:
+            RuntimeError: If the actor is not spawned yet; in `__init__`, too.
+        """
+        try:
+            return self._cell.context
+        except AttributeError:
+            if hasattr(self, "_cell"):
+                raise
+            msg = (
+                f"{type(self).__name__} has no context yet: the actor is not spawned, or __init__ "
+                "is still running; use the context in on_started"
+            )
+            raise RuntimeError(msg) from None
+
+    # ------------------------------------------------------------ what an actor does
+
+    def start(
+        self, name: str | None = None, **options: Unpack[SpawnOptions]
+    ) -> Coroutine[Any, Any, ActorRef[M_contra]]:
+        """Start this instance in a new private system: `ref = await Counter(5).start()`.
+
+        `await ref.stop()` stops the actor and the private system. A failure stops the actor,
+        because the runtime cannot create a new instance for a restart.
+
+        Args:
+            name: The actor's name; None derives it from the class's name.
+            options: How the actor runs; see `SpawnOptions`.
+
+        Returns:
+            A coroutine. It returns the actor's ref after `on_started` has finished, and raises the
+            exceptions of `on_started`.
+
+        Raises:
+            RuntimeError: If the instance was started before, or no event loop is running.
+        """
+        from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+        return ActorSystem._start_alone(self, name, **options)  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+
+    @overload
+    def ask(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: Query[M, R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, R]: ...
+    @overload
+    def ask(
+        self,
+        target: Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
+    @overload
+    def ask(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
+    @overload
+    def ask(
+        self,
+        target: str,
+        message: Message[R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, R]: ...
+    @overload
+    def ask(
+        self,
+        target: str,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
+    def ask(
+        self,
+        target: Callable[[], Actor[Any]] | ActorRef[Any] | str,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]:
+        """Ask another actor, or a new child that stops after this message.
+
+        Args:
+            target: A ref, a path, or the class (or factory) of a new child.
+            message: The message; a `Message[R, E]` types the reply.
+            timeout: Seconds to wait for the reply, as in `ref.ask`.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A coroutine. It returns the reply, and raises the same errors as `ref.ask`.
+
+        Raises:
+            ActorNotFound: If no actor has the path.
+        """
+        context: Any = self.context
+        # A wrong target is rejected there, too.
+        if callable(target) or not (isinstance(target, str) or hasattr(target, "incarnation")):
+            return context.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
+        return context.system.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
+
+    @overload
+    def tell(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, None]: ...
+    @overload
+    def tell(
+        self, target: str, message: Any, *, options: SendOptions | None = None
+    ) -> Coroutine[Any, Any, None]: ...
+    def tell(
+        self,
+        target: Callable[[], Actor[Any]] | ActorRef[Any] | str,
+        message: Any,
+        *,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, None]:
+        """Send a message to another actor, or to a new temporary child.
+
+        Args:
+            target: A ref, a path, or the class (or factory) of a new child. The child needs a stop
+                policy.
+            message: The message.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A coroutine that returns when the message is in the mailbox.
+
+        Raises:
+            TypeError: If the child's stop policy is `StopMode.NEVER`, because it would never stop.
+            ActorNotFound: If no actor has the path.
+        """
+        return self.context.tell(target, message, options=options)
+
+    def spawn(
+        self,
+        actor: Callable[[], Actor[M]],
+        name: str | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> Coroutine[Any, Any, ActorRef[M]]:
+        """Start a child actor; it stops when this actor stops.
+
+        Args:
+            actor: The actor's class, or a function without arguments that returns an actor.
+            name: Name among its siblings; None derives it from the class's name.
+            options: How the actor runs; see `SpawnOptions`.
+
+        Returns:
+            A coroutine. It returns the child's ref after the child's `on_started` has finished.
+        """
+        return self.context.spawn(actor, name, **options)
+
+    def stop_self(self, mode: StopManner = "graceful") -> Coroutine[Any, Any, None]:
+        """Stop this actor after it has handled the earlier messages.
+
+        Args:
+            mode: As for `ref.stop`.
+
+        Returns:
+            A coroutine that returns when the stop is requested, not when the actor has stopped.
+        """
+        return self.context.stop_self(mode)
+
+    # ------------------------------------------------------------ what a subclass defines
+
+    def on_receive(self, message: M_contra) -> Any:
+        """Handle a message that has no `@handler`.
+
+        Args:
+            message: The message.
+
+        Returns:
+            The reply, or a coroutine or program that returns the reply.
+        """
+        raise NotImplementedError
+
+    def on_started(self) -> Any:
+        """Run before the first message. It may be `async def` or return a program."""
+
+    def on_stopped(self) -> Any:
+        """Run after the last message. It may be `async def` or return a program."""
+
+    def on_pre_restart(self, error: BaseException, message: Any) -> Any:
+        """Run before a restart, on the old instance. The children are still running.
+
+        Then the children stop, unless `keep_children` is true, and `on_stopped` runs. It may be
+        `async def` or return a program. Exceptions are logged.
+
+        Args:
+            error: The exception that caused the restart. It comes from this actor, from a sibling
+                that restarts together with this actor, or from a child that escalated.
+            message: The message that this actor was handling; None if another actor failed.
+        """
+
+    def on_restart(self, error: BaseException) -> Any:
+        """Run after a restart, on the new instance, before `on_started`.
+
+        It may be `async def` or return a program.
+
+        Args:
+            error: The exception that caused the restart, as for `on_pre_restart`.
+        """
+
+    def subscriptions(self) -> Iterable[Topic[Any] | Subscription[Any]]:
+        """Return the topics to which this actor subscribes when it starts.
+
+        The runtime calls it once, before `on_started`. A restart keeps the subscriptions. For one
+        topic, `@handler(topic=...)` is shorter.
+
+        Returns:
+            Topics, or `Subscription` objects for more options.
+        """
+        return ()
+
+    def supervisor_strategy(self) -> SupervisorStrategy | None:
+        """Return the supervision strategy for this actor's children.
+
+        The runtime calls it at each failure of a child, also while a handler of this actor waits.
+
+        Returns:
+            A strategy, or None for the system's default.
+        """
+        return None
+
+    def stop_policy(self) -> StopPolicy:
+        """Return the condition under which this actor stops by itself.
+
+        Returns:
+            `StopMode.NEVER` (the default), `StopMode.ONE_TIME`, `AfterMessage(message)`
+            or `AfterIdle(seconds)`.
+        """
+        return StopMode.NEVER
+
+    def save_state(self) -> Any:
+        """Return the state that `system.save_state()` saves for this actor.
+
+        It runs between two messages and should not change the actor. It may be `async def` or
+        return a program. `system.save_state()` raises its exceptions; the actor continues.
+
+        Returns:
+            A mapping, or another value that can be copied and pickled. The runtime copies it at
+            once. None, the default, saves nothing.
+        """
+        return None
+
+    def load_state(self, state: Any) -> Any:
+        """Restore a state that `save_state` returned.
+
+        It runs between two messages. It may be `async def` or return a program. An exception is a
+        failure of the actor, like an exception of a handler.
+
+        Args:
+            state: A copy of the state, which the actor may change.
+        """
+        del state
+        msg = f"{type(self).__name__} has no load_state; define both save_state and load_state"
+        raise NotImplementedError(msg)
+
+
+Actor.__effactor_behavior__ = behavior_of(Actor)

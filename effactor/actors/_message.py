@@ -1,0 +1,164 @@
+"""`Message`: the base class of messages that declare the types of their reply and failures.
+
+`Message[R, E]` declares the type of the reply and the failures, for type checkers and for the
+runtime. A declared failure is a reply and does not restart the actor. Any other object may be a
+message, too; the type of its reply is `Any`.
+"""
+
+from __future__ import annotations
+
+import sys
+import types
+import typing
+from abc import abstractmethod
+from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self
+
+from typing_extensions import TypeVar
+
+from effactor._quoting import quoted
+from effactor._type_hints import arguments_of, unaliased
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+R = TypeVar("R")
+E = TypeVar("E", default=Never)
+M_co = TypeVar("M_co", covariant=True)
+R_co = TypeVar("R_co", covariant=True)
+R_inv = TypeVar("R_inv")
+E_co = TypeVar("E_co", covariant=True)
+
+PLAIN: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
+"""Types of replies that need not be awaited or run: a lookup takes half as long as isinstance.
+
+A library may add the type of its usual reply.
+"""
+
+
+class Message(Generic[R, E]):
+    """Base class of messages with a reply of type `R` and declared failures of type `E`.
+
+    If a handler raises a declared `E`, the sender gets the failure and the actor continues without
+    a restart. `Message` works with dataclasses, attrs and pydantic: `class Inc(BaseModel,
+    Message[int])`.
+    """
+
+    __slots__ = ()
+
+    def __message__(self) -> tuple[Self, R, E]:
+        """Carry the types for type checkers. It is never called."""
+        raise NotImplementedError
+
+    def __reply__(self, reply: R) -> None:
+        """Make `R` invariant for handlers; never called."""
+        raise NotImplementedError
+
+
+class TaskMessage:
+    """What interpreters know of an agent's `Task`, so that they need not import agents."""
+
+    __slots__ = ()
+
+    @abstractmethod
+    def _reply_by(self, execute: Callable[[Any], Any]) -> Any:
+        """Return the reply of an actor that computes the output of this task with *execute*."""
+
+
+# Python cannot spell the intersection `M & Message[R, E]`; two protocols with a
+# Self-typed method stand for it. The sender's is covariant in the reply, so that
+# `Program[int | None, ...]` accepts an int; the handler's is invariant, so that a
+# reply of another type is an error.
+
+
+class Query(Protocol[M_co, R_co, E_co]):
+    """The sender's view of a message."""
+
+    def __message__(self) -> tuple[M_co, R_co, E_co]:
+        """Carry the types for type checkers."""
+        ...
+
+
+class Request(Protocol[M_co, R_inv, E_co]):
+    """The handler's view of a message: the reply's type is exact."""
+
+    def __message__(self) -> tuple[M_co, R_inv, E_co]:
+        """Carry the types for type checkers."""
+        ...
+
+    def __reply__(self, reply: R_inv) -> None:
+        """Carry the types for type checkers."""
+        ...
+
+
+class Declaration(typing.NamedTuple):
+    """The declaration of a message class.
+
+    Attributes:
+        reply: The reply's type, or `Any` if the class declares none.
+        failures: Classes of the declared failures.
+    """
+
+    reply: Any
+    failures: tuple[type[Any], ...]
+
+
+def declared(message_type: type[Any]) -> Declaration:
+    """Read the reply and the failures that a message class declares.
+
+    Args:
+        message_type: Any class.
+
+    Returns:
+        Its declaration; for a class that is no `Message`, `Any` and no failures.
+
+    Raises:
+        TypeError: If a failure is written as text that names nothing.
+    """
+    found = arguments_of(message_type, Message)
+    if found is None:
+        return Declaration(Any, ())
+    reply, failures = (*found, Never)[:2]
+    return Declaration(_evaluated(message_type, reply), _classes(message_type, failures))
+
+
+def _evaluated(cls: type[Any], annotation: Any) -> Any:
+    """Evaluate an annotation written as text in the module of *cls* or a base, if that works."""
+    if not isinstance(annotation, str | typing.ForwardRef):
+        return annotation
+    text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
+    for owner in cls.__mro__:
+        module = sys.modules.get(owner.__module__)
+        try:
+            return eval(text, dict(vars(module)) if module else {})  # noqa: S307 - the class's own annotation
+        except NameError:
+            continue
+    return annotation
+
+
+def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
+    """List the classes in a failure annotation such as `NoStock | Declined`."""
+    annotation = unaliased(_evaluated(cls, annotation))
+    if isinstance(annotation, str | typing.ForwardRef):
+        text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
+        msg = (
+            f"{cls.__qualname__}: cannot evaluate the failure {quoted(text)} that it declares; "
+            "define its class at module level, or before the message and without quotes"
+        )
+        raise TypeError(msg)
+    if annotation is None:
+        return (type(None),)
+    if annotation is Any:
+        return (Exception,)
+    if isinstance(annotation, typing.TypeVar):
+        bound = annotation.__bound__
+        return () if bound is None else _classes(cls, bound)
+    origin: Any = typing.get_origin(annotation)
+    if origin is typing.Union or origin is types.UnionType:
+        members = (_classes(cls, member) for member in typing.get_args(annotation))
+        return tuple(c for found in members for c in found)
+    if origin is not None:
+        return (origin,) if isinstance(origin, type) else ()
+    if isinstance(annotation, type):
+        return (annotation,)
+    # Never and literals declare nothing that can be checked.
+    return ()

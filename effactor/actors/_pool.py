@@ -1,0 +1,107 @@
+"""`pool`: several workers with one shared mailbox."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Generic, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count
+from effactor.actors._actor import Actor
+from effactor.actors._stop_policy import StopMode, StopPolicy
+from effactor.actors._supervision import OneForOneStrategy, a_strategy
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._supervision import SupervisorStrategy
+
+M = TypeVar("M")
+
+
+class PoolFront(Actor[Any]):
+    """The actor at the path of a pool. Its workers handle the messages.
+
+    Attributes:
+        strategy: How the workers are supervised.
+    """
+
+    def __init__(self, strategy: SupervisorStrategy | None) -> None:
+        """Store the strategy."""
+        self.strategy: SupervisorStrategy = OneForOneStrategy() if strategy is None else strategy
+
+    @override
+    def stop_policy(self) -> StopPolicy:
+        """Return no policy, because the runtime uses the policy of the workers' class."""
+        return StopMode.NEVER
+
+    @override
+    def on_receive(self, message: Any) -> Any:
+        """Raise an error, because the runtime gives each message to a worker."""
+        raise NotImplementedError
+
+    @override
+    def supervisor_strategy(self) -> SupervisorStrategy:
+        """Return the strategy for the workers."""
+        return self.strategy
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Pool(Generic[M]):
+    """The description of a pool: `pool` creates it, `spawn` starts it.
+
+    Attributes:
+        worker: The class or factory of the workers.
+        size: The number of workers.
+        strategy: The supervision strategy for the workers. None restarts failed workers without a
+            limit.
+    """
+
+    worker: Callable[[], Actor[M]]
+    size: int
+    strategy: SupervisorStrategy | None = None
+
+    def __call__(self) -> Actor[M]:
+        """Create the actor at the pool's path. The runtime creates the workers."""
+        return PoolFront(self.strategy)
+
+
+def pool(
+    worker: Callable[[], Actor[M]], size: int, *, strategy: SupervisorStrategy | None = None
+) -> Pool[M]:
+    """Create several workers with one mailbox: `await system.spawn(pool(Worker, 3), "pool")`.
+
+    An idle worker takes the next message. While all workers are busy, messages wait in the pool's
+    mailbox. If a worker's handler raises, the sender gets the exception, this worker restarts, and
+    the other workers continue. The workers are the pool's children, `/pool/1` and so on. A worker
+    that stops is not replaced. When the last worker has stopped, the pool stops.
+
+    The priorities and the stop policy of the workers' class apply to the whole pool:
+    `StopMode.ONE_TIME` stops the pool after its first message, and `AfterIdle` when all workers
+    were idle for this time. The options of `spawn` (mailbox, middleware, dispatcher) apply to the
+    whole pool, too. A worker handles one message at a time, so a class with `reentrant` or
+    `concurrency` cannot be a worker. If the pool's own supervisor restarts the pool, all workers
+    are replaced.
+
+    Args:
+        worker: The workers' class, or a function without arguments that returns a worker.
+        size: The number of workers.
+        strategy: The supervision strategy for the workers. None restarts failed workers without a
+            limit.
+
+    Returns:
+        A value for `spawn`; it can be used several times.
+
+    Raises:
+        TypeError: If an argument has a wrong type.
+        ValueError: If *size* is below 1.
+    """
+    from effactor.programs._arguments import check_spawn
+
+    check_spawn("pool", worker, None, "worker")
+    count("pool", "size", size)
+    if strategy is not None:
+        a_strategy("pool: strategy", strategy)
+    return Pool(worker, size, strategy)

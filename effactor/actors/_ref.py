@@ -1,0 +1,679 @@
+"""`ActorRef`: the address of an actor, to which messages are sent.
+
+A ref is a value: a path and an incarnation. A system finds the actor by these two. So a program
+that holds refs can be compared, pickled, simulated and drawn.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from types import MethodType
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    Literal,
+    Never,
+    Protocol,
+    Self,
+    final,
+    overload,
+)
+from zlib import crc32
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, waiting_time
+from effactor._quoting import quoted
+from effactor.actors._remote_address import remote_address
+from effactor.errors import UnboundRef
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+    from concurrent.futures import Future
+
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Query
+    from effactor.agents._events import StreamItem
+    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.errors import AskFailed
+    from effactor.programs._program import Program
+    from effactor.programs._replies import Replies
+
+M_contra = TypeVar("M_contra", contravariant=True, default=Any)
+R = TypeVar("R")
+T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+E = TypeVar("E")
+In = TypeVar("In")
+Out = TypeVar("Out")
+
+StopManner = Literal["graceful", "current", "now"]
+
+
+class ReplyIterator(Protocol[T_co]):
+    """An async iterator over a streamed reply. Leaving the `async for` loop stops the handler."""
+
+    def __aiter__(self) -> AsyncIterator[T_co]:
+        """Return this iterator; it can be used once."""
+        ...
+
+    async def __anext__(self) -> T_co:
+        """Wait for the next item."""
+        ...
+
+    async def aclose(self) -> None:
+        """Stop the handler at once."""
+        ...
+
+    async def __aenter__(self) -> Self:
+        """Return this iterator."""
+        ...
+
+    async def __aexit__(self, *error: object) -> None:
+        """Stop the handler."""
+        ...
+
+
+class Binding(Protocol):
+    """The connection of a ref to an actor, made by a runtime."""
+
+    def ask(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]:
+        """Send a message and wait for its reply."""
+        ...
+
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+        """Send a message."""
+        ...
+
+    def tell(self, message: Any, options: SendOptions | None = None) -> Coroutine[Any, Any, None]:
+        """Send a message; wait if the mailbox makes the sender wait."""
+        ...
+
+    def ask_nowait(
+        self, message: Any, timeout: float | None, options: SendOptions | None = None
+    ) -> Awaitable[Any]:
+        """Send a message; the result is a future of its reply."""
+        ...
+
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> ReplyIterator[Any]:
+        """Send a message; the result iterates over its replies."""
+        ...
+
+    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None:
+        """Send a message from any thread."""
+        ...
+
+    def ask_threadsafe(
+        self, message: Any, timeout: float | None, options: SendOptions | None = None
+    ) -> Future[Any]:
+        """Send a message from another thread."""
+        ...
+
+    def stop(self, mode: StopManner) -> Coroutine[Any, Any, None]:
+        """Ask the actor to stop."""
+        ...
+
+    def stop_nowait(self, mode: StopManner) -> None:
+        """Ask the actor to stop."""
+        ...
+
+    def join(self) -> Coroutine[Any, Any, None]:
+        """Wait until the actor has stopped."""
+        ...
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether the actor can still receive messages."""
+        ...
+
+
+_BOUND: Final = ("ask", "tell", "tell_nowait")
+"""Methods of the binding that a ref passes on."""
+
+
+class _RefType(type):
+    """Gives refs a slot for each method in `_BOUND`, and shows these methods on the class.
+
+    The slot holds the binding's own method. A method that calls it would make an ask or a tell a
+    fifth slower. `help`, `inspect` and `unittest.mock` read the class, and find the methods there.
+    """
+
+    def __new__(cls, name: str, bases: tuple[type[Any], ...], given: dict[str, Any]) -> _RefType:
+        """Replace the methods by slots."""
+        for each in _BOUND:
+            setattr(cls, each, property(partial(_shown, given.pop(each))))
+        given["__slots__"] += _BOUND
+        return super().__new__(cls, name, bases, given)
+
+
+def _shown(method: Callable[..., Any], _cls: type[Any]) -> Any:
+    return MethodType(method, _restore("/", None))
+
+
+@final
+class ActorRef(Generic[M_contra], metaclass=_RefType):
+    """The address of an actor that receives messages of type `M`.
+
+    Refs can be compared, hashed and pickled. Two refs are equal if path and incarnation are equal.
+    A restart keeps the incarnation. A new actor with the same path has a new incarnation.
+
+    Attributes:
+        path: Path within the system, such as `/inventory` or `/shop/till`.
+        incarnation: Identifies one actor among all that had this path; None for any of them.
+    """
+
+    __slots__ = ("_binding", "incarnation", "path")
+
+    path: str
+    incarnation: int | None
+    _binding: Binding
+
+    def __init__(self, path: str, incarnation: int | None, binding: Binding) -> None:
+        """Create a ref that is bound to an actor. Only runtimes call it."""
+        self.path = path
+        self.incarnation = incarnation
+        self._binding = binding
+
+    @classmethod
+    def at(cls, path: str) -> ActorRef[M_contra]:
+        """Create a ref from a path, without a system.
+
+        Args:
+            path: A path within the system that runs the program, such as `/inventory`. For an actor
+                in another process it is an address such as `redis://host/shop/inventory`, where
+                `shop` is the name of the actor's system.
+
+        Returns:
+            A ref to the actor that has this path when the ref is used.
+
+        Raises:
+            ValueError: If *path* is not a valid path or address, or contains credentials.
+        """
+        if isinstance(path, str) and remote_address(path):  # pyright: ignore[reportUnnecessaryIsInstance]
+            return cls(path, None, Unbound(path))
+        well_formed = isinstance(path, str) and path.startswith("/")  # pyright: ignore[reportUnnecessaryIsInstance]
+        if not well_formed or "" in path[1:].split("/"):
+            msg = (
+                f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
+            )
+            raise ValueError(msg)
+        return cls(path, None, Unbound(path))
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            # The binding's own method, and not one that calls it: an ask or a tell costs
+            # so little that one call more would be a fifth of it. Kept from its first use on.
+            if name not in _BOUND:
+                msg = f"{type(self).__name__!r} object has no attribute {name!r}"
+                raise AttributeError(msg, name=name, obj=self)
+            found = getattr(self._binding, name)
+            setattr(self, name, found)
+            return found
+
+    @property
+    def name(self) -> str:
+        """The last segment of the path."""
+        return self.path.rpartition("/")[2]
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether the actor can still receive messages.
+
+        Raises:
+            UnboundRef: If the ref is not bound to a system.
+        """
+        return self._binding.is_alive
+
+    @overload
+    async def ask(
+        self,
+        message: Query[M_contra, R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> R: ...
+    @overload
+    async def ask(
+        self: ActorRef[Assignment[In, Out]],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> TaskResult[Out]: ...
+    @overload
+    async def ask(
+        self,
+        message: M_contra,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Any: ...
+    async def ask(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Any:
+        """Send a message and wait for the reply: `reply = await ref.ask(message)`.
+
+        Args:
+            message: The message; a `Message[R, E]` types the reply.
+            timeout: Seconds to wait for the reply. None uses the system's default timeout.
+                `math.inf` waits without a limit.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            The reply. An exception of the handler is raised here.
+
+        Raises:
+            AskFailed: If there is no reply.
+        """
+        return await self._binding.ask(message, timeout=timeout, options=options)
+
+    async def tell(self, message: M_contra, *, options: SendOptions | None = None) -> None:
+        """Send a message without waiting for a reply: `await ref.tell(message)`.
+
+        It returns when the message is in the mailbox. A message to an actor that has already
+        stopped is a dead letter, not an error.
+
+        Args:
+            message: The message.
+            options: Headers, priority and the like, or None.
+
+        Raises:
+            MailboxFull: If the mailbox rejects the message.
+            ActorStopped: If the actor stops while the sender waits for a full mailbox.
+        """
+        await self._binding.tell(message, options)
+
+    def tell_nowait(self, message: M_contra, options: SendOptions | None = None) -> None:
+        """Send a message without `await`.
+
+        Args:
+            message: The message.
+            options: Headers, priority and the like, or None.
+
+        Raises:
+            MailboxFull: If the mailbox is full.
+        """
+        self._binding.tell_nowait(message, options)
+
+    @overload
+    def ask_nowait(
+        self,
+        message: Query[M_contra, R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Awaitable[R]: ...
+    @overload
+    def ask_nowait(
+        self: ActorRef[Assignment[In, Out]],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Awaitable[TaskResult[Out]]: ...
+    @overload
+    def ask_nowait(
+        self,
+        message: M_contra,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Awaitable[Any]: ...
+    def ask_nowait(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Awaitable[Any]:
+        """Send a message without `await` and return a future of its reply.
+
+        Args:
+            message: The message.
+            timeout: Seconds to wait for the reply, as for `ask`.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A future, for example for `asyncio.gather` or `asyncio.wait`.
+        """
+        if options is None:
+            return self._binding.ask_nowait(message, timeout)
+        arguments.check_options("ask_nowait", options)
+        return self._binding.ask_nowait(message, timeout, options)
+
+    def tell_threadsafe(self, message: M_contra, *, options: SendOptions | None = None) -> None:
+        """Send a message from any thread: `ref.tell_threadsafe(message)`.
+
+        Args:
+            message: The message. If the mailbox is full, it is a dead letter.
+            options: Headers, priority and the like, or None.
+
+        Raises:
+            ActorStopped: If the event loop of the actor's system is closed.
+            EscapedEffect: In a simulation, because it has only one thread.
+        """
+        if options is not None:
+            arguments.check_options("tell_threadsafe", options)
+        self._binding.tell_threadsafe(message, options)
+
+    @overload
+    def ask_threadsafe(
+        self,
+        message: Query[M_contra, R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Future[R]: ...
+    @overload
+    def ask_threadsafe(
+        self,
+        message: M_contra,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Future[Any]: ...
+    def ask_threadsafe(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Future[Any]:
+        """Send a message from another thread: `ref.ask_threadsafe(message).result()`.
+
+        Args:
+            message: The message; a `Message[R, E]` types the reply.
+            timeout: Seconds to wait for the reply, as for `ask`.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A `concurrent.futures.Future`; its `result()` waits for the reply. Code on another event
+            loop can use `await asyncio.wrap_future(...)`.
+
+        Raises:
+            ActorStopped: If the event loop of the actor's system is closed.
+            RuntimeError: If it is called on the thread of that event loop, because it would block
+                the loop.
+            EscapedEffect: In a simulation, because it has only one thread.
+        """
+        if options is not None:
+            arguments.check_options("ask_threadsafe", options)
+        return self._binding.ask_threadsafe(message, timeout, options)
+
+    @overload
+    def ask_stream(
+        self,
+        message: Query[M_contra, list[T], Any],
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[T]: ...
+    @overload
+    def ask_stream(
+        self: ActorRef[Assignment[In, Out]],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[StreamItem[Out]]: ...
+    @overload
+    def ask_stream(
+        self,
+        message: M_contra,
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[Any]: ...
+    def ask_stream(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        credits: int = 16,  # noqa: A002 - the field's word
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[Any]:
+        """Ask a handler that is an async generator: `async for item in ref.ask_stream(message)`.
+
+        The handler produces at most *credits* items in advance, and then waits. Leaving the loop
+        stops the handler at once.
+
+        Args:
+            message: The message; a `Message[list[T]]` types the items as `T`. If the handler is not
+                an async generator, the stream has one item, its reply.
+            timeout: Seconds to wait for each item; None and `math.inf` as for `ask`.
+            credits: The maximum number of items that the handler produces in advance.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            An async iterator. It sends the message when the first item is requested. An exception
+            of the handler is raised after the earlier items.
+        """
+        waiting_time("ask_stream", timeout)
+        if options is not None:
+            arguments.check_options("ask_stream", options)
+        ahead = count("ask_stream", "credits", credits)
+        return self._binding.ask_stream(message, timeout, ahead, options)
+
+    def free_ask_stream(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        credits: int = 16,  # noqa: A002 - the field's word
+        options: SendOptions | None = None,
+    ) -> Program[Replies[Any, Any], AskFailed]:
+        """Return `free_ask_stream(ref, message)`."""
+        from effactor.programs._replies import free_ask_stream
+
+        return free_ask_stream(self, message, timeout=timeout, credits=credits, options=options)
+
+    async def stop(self, mode: StopManner = "graceful") -> None:
+        """Request that the actor stops: `await ref.stop()`. To wait for its end, use `join`.
+
+        Args:
+            mode: `"graceful"` handles all earlier messages first, `"current"` finishes only the
+                current message, `"now"` interrupts the current message.
+        """
+        await self._binding.stop(mode)
+
+    def stop_nowait(self, mode: StopManner = "graceful") -> None:
+        """Request that the actor stops, from code without `await`, such as a callback.
+
+        Args:
+            mode: As for `stop`.
+        """
+        self._binding.stop_nowait(mode)
+
+    async def join(self) -> None:
+        """Wait until the actor has stopped: `await ref.join()`.
+
+        To cancel the wait does not affect the actor.
+        """
+        await self._binding.join()
+
+    # A message may declare a reply or not: the overloads overlap, and the first wins.
+    @overload
+    def free_ask(  # type: ignore[overload-overlap]
+        self,
+        message: Query[M_contra, R, E],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Program[R, AskFailed | E]: ...
+    @overload
+    def free_ask(
+        self: ActorRef[Assignment[In, Out]],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Program[TaskResult[Out], AskFailed]: ...
+    @overload
+    def free_ask(
+        self,
+        message: M_contra,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Program[Any, AskFailed]: ...
+    def free_ask(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Program[Any, Any]:
+        """Return `free_ask(ref, message)`."""
+        return sending.free_ask(self, message, timeout=timeout, options=options)
+
+    def free_tell(self, message: M_contra, *, options: SendOptions | None = None) -> Program[None]:
+        """Return `free_tell(ref, message)`."""
+        return sending.free_tell(self, message, options=options)
+
+    def free_stop(self, mode: StopManner = "graceful") -> Program[None]:
+        """Return `free_stop(ref)`."""
+        return lifecycle.free_stop(self, mode)
+
+    def free_join(self) -> Program[None]:
+        """Return `free_join(ref)`."""
+        return lifecycle.free_join(self)
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        if type(other) is not ActorRef:
+            return NotImplemented
+        return self.path == other.path and self.incarnation == other.incarnation
+
+    @override
+    def __hash__(self) -> int:
+        # Neither the path's nor None's, which differ between processes: so would a set's order.
+        return hash((crc32(self.path.encode("utf-8", "surrogatepass")), self.incarnation or 0))
+
+    @override
+    def __repr__(self) -> str:
+        if self.incarnation is None:
+            return f"ActorRef.at({self.path!r})"
+        return f"<ActorRef {self.path} #{self.incarnation}>"
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _restore, (self.path, self.incarnation)
+
+
+def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
+    return ActorRef(path, incarnation, Unbound(path))
+
+
+def binding_of(ref: ActorRef[Any]) -> Binding:
+    """Return what *ref* is bound to, for runtimes.
+
+    Args:
+        ref: Any ref.
+
+    Returns:
+        The binding; for a ref that is only an address, one whose methods raise.
+    """
+    return ref._binding  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+
+
+def forget_methods(ref: ActorRef[Any]) -> None:
+    """Forget the methods that *ref* has cached, for a runtime that has changed them.
+
+    Args:
+        ref: Any ref.
+    """
+    for name in _BOUND:
+        with suppress(AttributeError):
+            delattr(ref, name)
+
+
+class Unbound:
+    """The binding of a ref without a system: each method raises `UnboundRef`."""
+
+    __slots__ = ("path",)
+
+    def __init__(self, path: str) -> None:
+        """Store the path for the error."""
+        self.path: str = path
+
+    def ask(
+        self,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def tell(self, message: Any, options: SendOptions | None = None) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def ask_nowait(
+        self, message: Any, timeout: float | None, options: SendOptions | None = None
+    ) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def ask_threadsafe(
+        self, message: Any, timeout: float | None, options: SendOptions | None = None
+    ) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def stop(self, mode: StopManner) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def stop_nowait(self, mode: StopManner) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    def join(self) -> Never:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+    @property
+    def is_alive(self) -> bool:
+        """Raise `UnboundRef`."""
+        raise UnboundRef(self.path)
+
+
+# Placed last: operations need ActorRef only for their annotations.
+import effactor.programs._arguments as arguments  # noqa: E402
+import effactor.programs._lifecycle as lifecycle  # noqa: E402
+import effactor.programs._sending as sending  # noqa: E402

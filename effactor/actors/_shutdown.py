@@ -1,0 +1,74 @@
+"""How an actor system shuts down: the modes that `system.shutdown` takes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Literal, final
+
+from effactor._arguments import number
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+ShutdownManner = Literal["now", "after_current", "drain"]
+
+_MANNERS: Final = ("now", "after_current", "drain")
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class When:
+    """A shutdown mode that waits until a condition is true: `system.shutdown(When(...))`.
+
+    Attributes:
+        condition: A function without arguments, `def` or `async def`. It is called at once and then
+            repeatedly. If it raises, `shutdown` raises the exception and the system continues.
+        then: The shutdown mode to use when the condition is true.
+        poll: Seconds between two calls of *condition*, greater than 0.
+    """
+
+    condition: Callable[[], bool | Awaitable[bool]]
+    then: ShutdownManner = "drain"
+    poll: float = 0.05
+
+    def __post_init__(self) -> None:
+        """Check the fields.
+
+        Raises:
+            TypeError: If *condition* cannot be called, or *poll* is not a number.
+            ValueError: If *then* is not a shutdown mode, or *poll* is not greater than 0.
+        """
+        condition: Any = self.condition
+        if not callable(condition):
+            msg = (
+                "When: condition must be a function without arguments, got "
+                f"{quoted(condition)}; write When(lambda: ...)"
+            )
+            raise TypeError(msg)
+        if self.then not in _MANNERS:
+            msg = f'When: then must be "now", "after_current" or "drain", got {quoted(self.then)}'
+            raise ValueError(msg)
+        number("When", "poll", self.poll, above=True)
+
+
+ShutdownMode = ShutdownManner | When
+"""How a system shuts down; `system.shutdown` explains each."""
+
+
+def check_shutdown_mode(mode: object) -> None:
+    """Check a shutdown mode.
+
+    Args:
+        mode: What was given to `shutdown`.
+
+    Raises:
+        ValueError: If it is none.
+    """
+    if mode not in _MANNERS and not isinstance(mode, When):
+        hint = "; write When(condition)" if callable(mode) else ""
+        msg = (
+            'shutdown: mode must be "drain", "after_current", "now" or a When(condition), '
+            f"got {quoted(mode)}{hint}"
+        )
+        raise ValueError(msg)

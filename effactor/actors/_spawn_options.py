@@ -1,0 +1,147 @@
+"""The keywords of `spawn`: an actor's mailbox, middleware, dispatcher and concurrency."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable  # noqa: TC003 - `SpawnOptions` is read at run time
+from dataclasses import dataclass
+from typing import Any, TypedDict, final
+
+from effactor._quoting import quoted
+from effactor.actors._concurrency import overlap
+from effactor.actors._mailboxes import Mailbox
+from effactor.actors._middleware import Middleware
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Props:
+    """The checked options of `spawn`, as a value. None stands for an option that is not set.
+
+    Attributes:
+        mailbox: The mailbox.
+        middlewares: The middleware, outermost first.
+        dispatcher: The dispatcher of `def` handlers: `"thread"`, the name of one of the system's
+            dispatchers, or `""` for the event loop.
+        concurrency: The maximum number of overlapping handlers; `math.inf` for no limit.
+    """
+
+    mailbox: Mailbox | None = None
+    middlewares: tuple[Middleware, ...] | None = None
+    dispatcher: str | None = None
+    concurrency: float | None = None
+
+    def over(self, declared: Props) -> Props:
+        """Fill options that are not set.
+
+        Args:
+            declared: The options of the actor's class.
+
+        Returns:
+            The combined options.
+        """
+        if declared is DEFAULT:
+            return self
+        return Props(
+            declared.mailbox if self.mailbox is None else self.mailbox,
+            declared.middlewares if self.middlewares is None else self.middlewares,
+            declared.dispatcher if self.dispatcher is None else self.dispatcher,
+            declared.concurrency if self.concurrency is None else self.concurrency,
+        )
+
+
+DEFAULT = Props()
+
+
+class SpawnOptions(TypedDict, total=False):
+    """Keyword arguments of `spawn` and similar methods.
+
+    Attributes:
+        mailbox: The mailbox, by default `MemoryMailbox()`.
+        middlewares: The middleware, outermost first.
+        dispatcher: The dispatcher of `def` handlers: None for the event loop, `"thread"` for
+            threads, or the name of one of the system's dispatchers.
+        reentrant: Whether the actor's handlers may overlap without a limit.
+        concurrency: The maximum number of overlapping handlers, by default 1.
+
+    An actor class can set defaults, as in `class Report(Actor[str], dispatcher="thread")`. The
+    options of `spawn` override them.
+    """
+
+    mailbox: Mailbox | None
+    middlewares: Iterable[Middleware]
+    dispatcher: str | None
+    reentrant: bool | None
+    concurrency: int | None
+
+
+def props(where: str, options: SpawnOptions) -> Props:
+    """Check the keywords of `spawn`.
+
+    Args:
+        where: The function that received them, for errors.
+        options: The keywords.
+
+    Returns:
+        The value.
+
+    Raises:
+        TypeError: If one of them is unknown, or of another kind.
+        ValueError: If *concurrency* is below 1, or contradicts *reentrant*.
+    """
+    if not options:
+        return DEFAULT
+    unknown = [name for name in options if name not in SpawnOptions.__annotations__]
+    if unknown:
+        known = ", ".join(SpawnOptions.__annotations__)
+        msg = f"{where}: unknown option {quoted(unknown[0])}; the options are {known}"
+        raise TypeError(msg)
+    mailbox: Any = options.get("mailbox")
+    if mailbox is not None and not isinstance(mailbox, Mailbox):
+        hint = f"; write {mailbox.__name__}()" if isinstance(mailbox, type) else ""
+        msg = (
+            f"{where}: mailbox must be a Mailbox such as MemoryMailbox(100), got "
+            f"{quoted(mailbox)}{hint}"
+        )
+        raise TypeError(msg)
+    made = Props(
+        mailbox,
+        _middlewares(where, options["middlewares"]) if "middlewares" in options else None,
+        _dispatcher(where, options["dispatcher"]) if "dispatcher" in options else None,
+        overlap(where, options.get("reentrant"), options.get("concurrency")),
+    )
+    return DEFAULT if made == DEFAULT else made
+
+
+def _middlewares(where: str, given: Any) -> tuple[Middleware, ...]:
+    if isinstance(given, Middleware):
+        msg = (
+            f"{where}: middlewares must be a list, got {quoted(given)}; write "
+            f"[{type(given).__name__}()]"
+        )
+        raise TypeError(msg)
+    if isinstance(given, type) or not hasattr(given, "__iter__"):
+        hint = f"; write [{given.__name__}()]" if isinstance(given, type) else ""
+        msg = f"{where}: middlewares must be a list, got {quoted(given)}{hint}"
+        raise TypeError(msg)
+    found = tuple(given)
+    for middleware in found:
+        if not isinstance(middleware, Middleware):
+            made = f"; write {middleware.__name__}()" if isinstance(middleware, type) else ""
+            msg = (
+                f"{where}: middlewares must be objects of Middleware, got "
+                f"{quoted(middleware)}{made}"
+            )
+            raise TypeError(msg)
+    return found
+
+
+def _dispatcher(where: str, given: Any) -> str:
+    if given is None:
+        return ""
+    if not isinstance(given, str) or not given:
+        msg = (
+            f"{where}: dispatcher must be 'thread' or the name of one of the system's "
+            f"dispatchers, got {quoted(given)}"
+        )
+        raise TypeError(msg)
+    return given

@@ -1,0 +1,258 @@
+"""Supervision strategies: whether a failed actor is restarted, how often, and after what delay.
+
+As in Erlang and Akka, the parent's strategy decides what happens to a failed child. The strategy
+maps the error to a `Directive`. It also limits the restarts, and selects the siblings that restart
+together with the failed child.
+"""
+
+from __future__ import annotations
+
+import inspect
+import math
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Any, ClassVar, Final, cast
+
+from typing_extensions import override
+
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.errors import is_one_of
+from effactor.schedules._schedule import Schedule
+
+NEVER_ASKED: Final = (KeyboardInterrupt, SystemExit, GeneratorExit)
+"""Exceptions that end the process, or the frame: no strategy is asked about them."""
+
+
+class Directive(Enum):
+    """The decision of a supervisor about a failed actor."""
+
+    RESUME = "resume"
+    """Continue with the same instance and its state. The message is lost."""
+
+    RESTART = "restart"
+    """Replace the instance by a new one. Ref, mailbox and name stay the same."""
+
+    STOP = "stop"
+    """Stop the actor."""
+
+    ESCALATE = "escalate"
+    """Stop the actor, and let its parent fail with the same error."""
+
+
+def restart_or_escalate(error: BaseException) -> Directive:
+    """The default decider: restart after each error except `MemoryError`.
+
+    Args:
+        error: The exception of the handler.
+
+    Returns:
+        `Directive.ESCALATE` for a `MemoryError`, because a restart does not help;
+        `Directive.RESTART` for all other exceptions.
+    """
+    return Directive.ESCALATE if isinstance(error, MemoryError) else Directive.RESTART
+
+
+# The keys are classes of exceptions, as is checked below. `type[Any]`, because a key type
+# is invariant: a variable that holds a dict of OSErrors would be refused.
+Table = Mapping[type[Any], Directive]
+
+Decider = Callable[[BaseException], Directive] | Table
+"""What maps an error to a directive: a function, or a mapping of exception classes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SupervisorStrategy:
+    """Base class of the supervision strategies.
+
+    Use `OneForOneStrategy`, `AllForOneStrategy` or `RestForOneStrategy`. To write your own
+    strategy, define `affected` in a frozen subclass.
+
+    KeyboardInterrupt and SystemExit do not reach the strategy: they stop all actors of the system.
+    If the strategy itself raises, or returns no directive, the error is logged and the actor stops.
+
+    Attributes:
+        max_restarts: The maximum number of restarts within the window, at least 0. After more
+            failures the actor stops, together with the siblings that its failure affects. None, the
+            default, means no limit.
+        within_seconds: Length of the sliding window, in seconds, more than 0.
+        decider: A function from an exception to a `Directive`, or a mapping from exception classes
+            to directives. In a mapping, the most specific class counts. Use `Exception` as a key
+            for all other errors. For errors without an entry, the actor restarts, and a MemoryError
+            is escalated.
+        backoff: A schedule with the delays before restarts; None restarts at once. The schedule
+            starts again after `within_seconds` without a restart. When the schedule ends, the actor
+            stops. If the restart itself fails, in the constructor, `on_restart` or `on_started`,
+            the strategy decides again. Without a back-off, a failed restart stops the actor if
+            `max_restarts` is set. Otherwise, the next message starts the actor again.
+    """
+
+    shares_limit: ClassVar[bool] = True
+    """Whether restarts are counted per supervisor, not per child."""
+
+    max_restarts: int | None = None
+    within_seconds: float = 60.0
+    decider: Decider = restart_or_escalate
+    backoff: Schedule[Any] | None = None
+
+    def __post_init__(self) -> None:
+        """Check the fields."""
+        name = type(self).__name__
+        if self.max_restarts is not None:
+            count(name, "max_restarts", self.max_restarts, 0, hint="; None for no limit")
+        if self.within_seconds != math.inf:
+            number(name, "within_seconds", self.within_seconds, above=True)
+        decider: Any = self.decider
+        if isinstance(decider, Mapping):
+            # A copy: the caller's dict may change, a value must not.
+            object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
+        elif not callable(decider):
+            msg = (
+                f"{name}: decider must be a function of the exception, or a mapping such as "
+                f"{{OSError: Directive.STOP}}, got {quoted(decider)}"
+            )
+            raise TypeError(msg)
+        elif inspect.iscoroutinefunction(decider):
+            msg = (
+                f"{name}: decider must be a plain function that returns a Directive, got the "
+                f"coroutine function {quoted(decider)}"
+            )
+            raise TypeError(msg)
+        if self.backoff is not None and not isinstance(self.backoff, Schedule):  # pyright: ignore[reportUnnecessaryIsInstance]
+            wrong = self.backoff
+            msg = (
+                f"{name}: backoff must be a Schedule such as exponential(0.1), got {quoted(wrong)}"
+            )
+            raise TypeError(msg)
+
+    def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
+        """Return the children that restart or stop together with the failed child.
+
+        Args:
+            failed: Name of the child that failed.
+            children: Names of the supervisor's running children, in the order of their start, with
+                the failed child.
+
+        Returns:
+            Names of the affected children. The failed child is always affected.
+        """
+        raise NotImplementedError
+
+    def decide(self, error: BaseException) -> Directive:
+        """Return the directive for an exception.
+
+        Args:
+            error: The exception.
+
+        Returns:
+            The directive.
+
+        Raises:
+            TypeError: If the decider returns anything else.
+        """
+        decider: Any = self.decider  # a mapping that can be called is a mapping
+        directive: Any
+        if isinstance(decider, Mapping):
+            table = cast("Table", decider)
+            kinds = type(error).__mro__
+            known = (table[cls] for cls in kinds if cls in table and is_one_of(error, (cls,)))
+            directive = next(known, None) or restart_or_escalate(error)
+        else:
+            directive = decider(error)
+        if not isinstance(directive, Directive):
+            if inspect.iscoroutine(directive):
+                directive.close()
+            msg = (
+                f"{type(self).__name__}: the decider must return a Directive such as "
+                f"Directive.RESTART, returned {quoted(directive)} for {quoted(error)}"
+            )
+            raise TypeError(msg)
+        return directive
+
+
+class OneForOneStrategy(SupervisorStrategy):
+    """Restart or stop only the failed child. Its siblings continue.
+
+    Restarts are counted for each child. `SupervisorStrategy` explains the attributes.
+    """
+
+    __slots__ = ()
+
+    shares_limit: ClassVar[bool] = False
+
+    @override
+    def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
+        return (failed,)
+
+
+class AllForOneStrategy(SupervisorStrategy):
+    """Restart or stop all children when one of them fails.
+
+    Use it for children that depend on each other's state. Each sibling first finishes its current
+    message. A failure of any child counts as one restart. `SupervisorStrategy` explains the
+    attributes.
+    """
+
+    __slots__ = ()
+
+    @override
+    def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
+        return children
+
+
+class RestForOneStrategy(SupervisorStrategy):
+    """Restart or stop the failed child and all children that started after it.
+
+    Use it for children that depend on earlier children. It is Erlang's `rest_for_one`. Restarts are
+    counted as in `AllForOneStrategy`.
+    """
+
+    __slots__ = ()
+
+    @override
+    def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
+        names = list(children)
+        return names[names.index(failed) :]
+
+
+def a_strategy(where: str, value: Any) -> SupervisorStrategy:
+    """Return *value* if it is a strategy.
+
+    Args:
+        where: Who was given it, for the error.
+        value: What was given.
+
+    Returns:
+        The value.
+
+    Raises:
+        TypeError: If it is something else.
+    """
+    if not isinstance(value, SupervisorStrategy):
+        if inspect.iscoroutine(value):
+            value.close()
+        hint = f"; write {value.__name__}()" if isinstance(value, type) else ""
+        msg = f"{where} must be a strategy such as OneForOneStrategy(), got {quoted(value)}{hint}"
+        raise TypeError(msg)
+    return value
+
+
+def _checked(name: str, table: Table) -> dict[type[Any], Directive]:
+    for cls, directive in cast("Mapping[Any, Any]", table).items():
+        if not (isinstance(cls, type) and issubclass(cls, BaseException)):
+            msg = f"{name}: the keys of decider must be exception classes, got {quoted(cls)}"
+            raise TypeError(msg)
+        if issubclass(cls, NEVER_ASKED):
+            msg = (
+                f"{name}: decider must not have {cls.__name__}, because it ends the process "
+                "without supervision"
+            )
+            raise ValueError(msg)  # noqa: TRY004 - the type is right, the value is not
+        if not isinstance(directive, Directive):
+            msg = (
+                f"{name}: decider must map {cls.__name__} to a Directive such as "
+                f"Directive.RESTART, got {quoted(directive)}"
+            )
+            raise TypeError(msg)
+    return dict(table)

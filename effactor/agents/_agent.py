@@ -1,0 +1,257 @@
+"""`AgentActor`: the base class of agents."""
+
+from __future__ import annotations
+
+from functools import partial
+from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import seconds
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.agents._card import AgentCard, check_card, completed, types_of
+from effactor.agents._events import StreamResult
+from effactor.agents._spans import CURRENT, Span, outlet_of
+from effactor.agents._task import Assignment, Out, Task, TaskResult
+from effactor.programs._environment import free_call
+from effactor.programs._retries import checked_schedule
+from effactor.programs._structure import is_program
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable
+
+    from effactor.agents._events import TaskEventType
+    from effactor.agents._spans import Followed
+    from effactor.programs._program import Program
+    from effactor.schedules._schedule import Schedule
+
+In = TypeVar("In")
+
+# `Any`, so that comparing with it tells the checkers nothing.
+_COROUTINE: Final[Any] = CoroutineType
+
+
+class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
+    """Base class of agents, actors that run tasks: `class Summary(AgentActor[str, str])`.
+
+    Define `execute`. `await ref.ask(Task(text))` returns a `TaskResult`, or raises the exception of
+    `execute`. `ref.ask_stream` and `AgentSystem.run` also return the events of the task and its
+    subtasks. An agent may have handlers for other messages, too.
+    """
+
+    card: ClassVar[AgentCard] = AgentCard()
+    """The description of the agent, for `AgentSystem.discover`."""
+
+    time_limit: ClassVar[float | None] = None
+    """The time limit for one run of `execute`, in seconds; None for no limit."""
+
+    retries: ClassVar[Schedule[Any] | int | None] = None
+    """The schedule for retries of `execute` after an exception, such as
+    `exponential(0.1) & recurs(3)`; a number stands for so many times, at once; None for never."""
+
+    __effactor_runs_tasks__: ClassVar[bool] = True  # read by supervision
+    __effactor_may_block__: ClassVar[bool] = False
+
+    @override
+    def __init_subclass__(cls, **kwargs: Any) -> None:
+        """Check the settings of the class.
+
+        Args:
+            kwargs: Arguments for `Actor`.
+
+        Raises:
+            TypeError: If `card`, `time_limit` or `retries` has a wrong type.
+            ValueError: If `time_limit` is negative or not finite, or `retries` a negative number.
+        """
+        super().__init_subclass__(**kwargs)
+        said = cls.__dict__
+        if "execute" in said:
+            work = said["execute"]
+            cls.__effactor_may_block__ = not (
+                iscoroutinefunction(work) or isasyncgenfunction(work) or isgeneratorfunction(work)
+            )
+        if "card" in said:
+            check_card(cls.__qualname__, said["card"])
+        # Either may be a property, which says something else of each agent.
+        limit, retries = said.get("time_limit"), said.get("retries")
+        if not hasattr(limit, "__get__"):
+            seconds(cls.__qualname__, "time_limit", limit)
+        if retries is not None and not hasattr(retries, "__get__"):
+            checked_schedule(cls.__qualname__, retries, "retries")
+
+    def execute(self, input: In, /) -> Awaitable[Out] | AsyncIterator[Any] | Program[Out, Any]:  # noqa: A002
+        """Run a task.
+
+        Args:
+            input: The task's input.
+
+        Returns:
+            A coroutine or a program that returns the output. Or an async generator of chunks; then
+            the output is the list of chunks.
+        """
+        msg = f"{type(self).__name__} has no method execute(self, input): define it to run tasks"
+        raise NotImplementedError(msg)
+
+    async def emit_progress(self, data: Any) -> None:
+        """Send a progress event to the subscribers of the task.
+
+        It waits if a subscriber is slow. Outside of `execute` it does nothing.
+
+        Args:
+            data: Any value.
+        """
+        await _tell("task_progress", data)
+
+    async def emit_chunk(self, chunk: Any) -> None:
+        """Send a part of the output to the subscribers of the task, before `execute` returns.
+
+        It works like `emit_progress`. An async generator does not need it, because it yields
+        chunks.
+
+        Args:
+            chunk: The part.
+        """
+        await _tell("task_chunk", chunk)
+
+    @handler(Task)
+    async def _perform(self, task: Task[In]) -> TaskResult[Out]:
+        cell: Any = self._cell
+        envelope: Followed | None = cell.current_envelope()
+        task_id = task.id or cell.next_task_id()
+        if envelope is not None and (envelope.trail is not None or outlet_of(envelope) is not None):
+            return await self._followed(task, Span(envelope, task_id, cell.ref.path), envelope)
+        if self.time_limit is not None or self.retries is not None:
+            return TaskResult(task_id, await self._insisting(task.input))
+        work: Any = self._execution()(task.input)
+        # The usual case first.
+        coroutine = work if type(work) is _COROUTINE else self._output(work)
+        return TaskResult(task_id, await coroutine)
+
+    async def _followed(self, task: Task[In], span: Span, envelope: Followed) -> TaskResult[Out]:
+        """Do a task, and tell of it: its start, one end, and what is in between."""
+        CURRENT.set(span)
+        try:
+            if not span.tell("task_started", task.input):
+                await span.room()
+            output: Any = await self._insisting(task.input)
+        except GeneratorExit:
+            raise  # the actor has crashed, or its world has ended: there is no event for this
+        except Exception as error:
+            if not span.end("task_failed", error):
+                await span.room()
+            raise
+        except BaseException:
+            span.end("task_cancelled", None)
+            raise
+        finally:
+            CURRENT.set(None)
+        if not span.end("task_completed", output):
+            await span.room()
+        result: TaskResult[Out] = TaskResult(span.task_id, output)
+        outlet = outlet_of(envelope)
+        if outlet is not None:
+            outlet.push(StreamResult(result))
+        return result
+
+    async def _insisting(self, given: In) -> Any:
+        """Call `execute` with the time limit and the retries of the class."""
+        limit, retries = self.time_limit, self.retries
+        execute = self._execution()
+        if limit is None and retries is None:
+            return await self._output(execute(given))
+        attempt: Program[Any, Any] = free_call(self._attempt, given, execute).refine(Exception)
+        if limit is not None:
+            attempt = attempt.named(f"the task of {type(self).__name__}").timeout(limit)
+        if retries is not None:
+            attempt = attempt.retry(retries)
+        return await self.context.run_free(attempt)
+
+    async def _attempt(self, given: In, execute: Callable[[In], Any]) -> Any:
+        return await self._output(execute(given))
+
+    def _execution(self) -> Callable[[In], Any]:
+        """Return `execute`; if it is a `def`, called where the actor's `def` handlers run."""
+        if self.__effactor_may_block__:
+            cell: Any = self._cell
+            threaded = cell.threaded(type(self).execute)
+            if threaded is not None:
+                return partial(self._in_thread, threaded)
+        return self.execute
+
+    async def _in_thread(self, threaded: Callable[[In], Any], given: In) -> Any:
+        return await self._output(await threaded(given))
+
+    async def _output(self, work: Any) -> Any:
+        """Return the output of a task, of whatever kind `execute` returned."""
+        if isinstance(work, AsyncGeneratorType):
+            return await _chunks(cast("AsyncGeneratorType[Any, None]", work))
+        if is_program(work):
+            return await self.context.run_free(work)
+        if isinstance(work, GeneratorType):
+            work.close()
+            msg = (
+                f"{type(self).__name__}.execute is a generator: "
+                "write async def to yield chunks, or @program above it to yield from programs"
+            )
+            raise TypeError(msg)
+        return (await work) if isawaitable(work) else work
+
+    @staticmethod
+    def message_of(given: Any) -> Task[Any]:
+        """Make a task of a plain input, for `self.context.traverse(inputs, Agent)`.
+
+        Args:
+            given: An input, or a task.
+
+        Returns:
+            The task.
+        """
+        return given if given.__class__ is Task else Task(given)
+
+    @classmethod
+    def describe(cls) -> AgentCard:
+        """Return the card of this class, with the name and the types that the class itself has.
+
+        Returns:
+            A card without gaps.
+        """
+        return completed(cls.card, cls, types_of(cls, AgentActor))
+
+
+def check_agent(where: str, agent: Any) -> None:
+    """Check that an actor class is an agent class.
+
+    Args:
+        where: The name of the calling function, for the error.
+        agent: The class; what another function will make is not known.
+
+    Raises:
+        TypeError: If it is another class.
+    """
+    if isinstance(agent, type) and not issubclass(agent, AgentActor):
+        msg = f"{where}: {agent.__name__} is not an agent: derive it from AgentActor[input, output]"
+        raise TypeError(msg)
+
+
+async def _tell(kind: TaskEventType, data: Any) -> None:
+    span = CURRENT.get()
+    if span is not None and not span.tell(kind, data):
+        await span.room()
+
+
+async def _chunks(work: AsyncGeneratorType[Any, None]) -> list[Any]:
+    """Collect the chunks of a task, and tell of each at once."""
+    span = CURRENT.get()
+    chunks: list[Any] = []
+    try:
+        async for chunk in work:
+            chunks.append(chunk)
+            if span is not None and not span.tell("task_chunk", chunk):
+                await span.room()
+    finally:
+        # Now, and not when the garbage is collected: its `finally` is this task's.
+        await work.aclose()
+    return chunks

@@ -1,0 +1,373 @@
+"""`AgentRun`: one run of an agent, with its result and the events of all tasks that it leads to."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from asyncio import CancelledError
+from collections import deque
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING, Any, Generic
+
+from typing_extensions import TypeVar, override
+
+from effactor.agents._events import StreamEvent, StreamResult, TaskEvent
+from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
+from effactor.errors import ActorStopped, AskTimeout
+from effactor_interpreters.runtime.asking.asker import join
+from effactor_interpreters.runtime.lifecycle.termination import when_stopped
+from effactor_interpreters.runtime.messages.replies import START_OF, Wait, outcome
+from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
+from effactor_interpreters.runtime.streamed_replies.early_exit import Iterated, Loop, on_its_thread
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import StopManner
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.system.system import System
+
+Out_co = TypeVar("Out_co", covariant=True, default=Any)
+
+_END: Any = object()
+
+
+class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
+    """A run of an agent. It starts when it is iterated or awaited.
+
+    `async for event in run` yields the events of the agent and of all agents that work for it. At
+    the end, it raises the exception of the agent, if there is one. `await run` returns only the
+    result, and creates no events. Leaving the loop, or cancelling its task, stops the run at once.
+
+    Attributes:
+        run_id: Name of the run. It is in every event, and in the path of the agent.
+    """
+
+    def __init__(
+        self,
+        system: System,
+        agent: Callable[[], Actor[Any]],
+        task: Task[Any],
+        timeout: float | None,
+        ahead: int,
+        ended: Callable[[AgentRun[Any]], object],
+    ) -> None:
+        """Begin nothing yet.
+
+        Args:
+            system: The actor system of the agent.
+            agent: Its class, or a function that makes it.
+            task: Its task, whose id is the run's.
+            timeout: Seconds for the whole run; None for no limit.
+            ahead: How many events it may be ahead of its reader.
+            ended: Called with the run when it has ended, perhaps more than once.
+        """
+        super().__init__()
+        assert task.id is not None
+        self.run_id: str = task.id
+        self._system = system
+        self._agent = agent
+        self._task = task
+        self._timeout = timeout
+        self._ahead = ahead
+        self._ended = ended
+        self._cell: Cell | None = None
+        self._items: Any = None
+        self._timer: Any = None
+        self._result: TaskResult[Out_co] | None = None
+        self._aborted = False
+        self._late = False
+        self._rest: deque[TaskEvent] = deque()  # told after the end of the run's own task
+        self._error: Exception | None = None  # to be raised after them
+        self._over = False
+        self._failure: Exception | None = None  # the same, as soon as it is known, for all
+        self._is_followed = True
+        self._left = False  # by a loop
+        self._has_begun = False
+        self._starting: list[Any] | None = None  # who waits until it has started, while it does
+        self._predecessor: Any = None  # what it waits for until its id is free
+
+    @property
+    def result(self) -> TaskResult[Out_co]:
+        """The result of the run.
+
+        Raises:
+            RuntimeError: If the run has not ended, or ended with an exception.
+        """
+        if self._result is None:
+            msg = f"run {self.run_id!r} has no result yet; iterate over all its events, or await it"
+            if self._over:
+                msg = (
+                    f"run {self.run_id!r} has no result, because it failed or its loop ended early"
+                )
+            raise RuntimeError(msg) from self._failure
+        return self._result
+
+    @override
+    def __aiter__(self) -> Loop[TaskEvent]:
+        """Iterate over the events, once.
+
+        Raises:
+            RuntimeError: If the run is already awaited, because then it creates no events.
+        """
+        self._check_followed()  # before there is a loop, whose end would stop the run
+        return super().__aiter__()
+
+    @override
+    async def __anext__(self) -> TaskEvent:
+        """Wait for the next event.
+
+        Raises:
+            StopAsyncIteration: After the last event.
+            RuntimeError: If the run is already awaited, because then it creates no events.
+            AskTimeout: If the time limit is over.
+            Exception: The exception of the agent, after its events.
+        """
+        self._check_followed()
+        return await self._next()
+
+    def _check_followed(self) -> None:
+        if not self._is_followed and not self._over:
+            msg = (
+                f"run {self.run_id!r} is already awaited, so it creates no events; iterate over "
+                "the run without awaiting it, and read run.result at the end"
+            )
+            raise RuntimeError(msg)
+
+    async def _next(self) -> TaskEvent:
+        item: Any = _END
+        try:
+            while not self._over:
+                items = self._items
+                if items is None and self._aborted and self._cell is None:
+                    self._over, self._result = True, self._cancelled
+                    break
+                if items is None:
+                    await self._start()
+                    continue
+                item = await anext(items, _END)
+                if type(item) is StreamEvent:
+                    return item.event
+                if item is _END:
+                    break
+                if type(item) is not StreamResult:  # the reply to an ask without events
+                    self._result = a_result(item)
+                    break
+                self._result = item.result
+        except Exception as error:
+            await self._fail(error)
+        except BaseException:  # a cancellation
+            await self._end("now")
+            raise
+        else:
+            if not self._over:
+                if self._late:  # a result that came after the timeout
+                    self._result, self._failure = None, self._too_late()
+                await self._end("graceful")
+                self._error = self._failure
+        return self._next_of_rest()
+
+    def _next_of_rest(self) -> TaskEvent:
+        if self._rest:
+            return self._rest.popleft()
+        error, self._error = self._error, None
+        if error is not None:
+            raise error
+        raise StopAsyncIteration
+
+    async def _fail(self, error: Exception) -> None:
+        """Stop what still runs after an error, which is raised after the events that are left."""
+        # After what it has raised the agent may be ending by itself: its on_stopped must not
+        # be cut short.
+        is_left = self._items is not None and self._items.is_left
+        mode: StopManner = "now" if is_left else "graceful"
+        if isinstance(error, ActorStopped) and self._aborted:
+            self._result = self._cancelled
+        elif self._late:
+            self._failure = self._too_late()
+        elif isinstance(error, StopAsyncIteration):  # would be taken for a good end
+            self._failure = RuntimeError(f"{self._path} raised StopAsyncIteration")
+            self._failure.__cause__ = error
+        else:
+            self._failure = error
+        await self._end(mode)
+        self._error = self._failure
+
+    def _too_late(self) -> AskTimeout:
+        assert self._timeout is not None
+        return AskTimeout(self._path, self._task, self._timeout)
+
+    @property
+    def _cancelled(self) -> TaskResult[Any]:
+        return TaskResult(self.run_id, status=TaskStatus.CANCELLED)
+
+    @property
+    def _path(self) -> str:
+        return f"/{self._system.name}/{self.run_id}"
+
+    # ------------------------------------------------------------ its beginning
+
+    async def _start(self) -> None:
+        """Start the agent, and ask it. Further callers wait for this."""
+        self._has_begun = True
+        system = self._system
+        system.bind()
+        if self._starting is not None:
+            waiting = self._wait()
+            self._starting.append(waiting)
+            await outcome(waiting)
+            return
+        waiters = self._starting = list[Any]()
+        try:
+            self._items = await self._asked()
+        except Exception as error:
+            for each in waiters:
+                if not each.done():  # perhaps it was cancelled
+                    each.set_exception(error)
+            raise
+        finally:
+            self._starting = None
+            for each in waiters:
+                if not each.done():
+                    each.set_result(None)
+
+    async def _asked(self) -> Any:
+        system = self._system
+        if self._timeout is not None:
+            what = f"timeout of run {self.run_id}"
+            self._timer = system.world.call_later(self._timeout, self._time_out, what)
+        left = system.cells.get(f"/{self.run_id}")
+        if left is not None and left.cold_state.ephemeral:
+            # The agent of a run whose reader has left its loop: it is being stopped.
+            self._predecessor = self._wait()
+            when_stopped(left, self._predecessor)
+            await outcome(self._predecessor)
+            if self._aborted or self._late:
+                raise stopped_error(left, self._task)
+        cell = self._cell = system.create(None, self._agent, self.run_id)
+        cell.cold_state.ephemeral = True  # one that fails is not started anew
+        if cell.starting:
+            await system.start_cell(cell)
+        return ask_stream(cell, self._task, inf, self._ahead, None, follows=self._is_followed)
+
+    def _wait(self) -> Any:
+        """Make the object that the caller waits for, so that a deadlock is detected."""
+        system = self._system
+        if system.current_cell() is None:
+            return system.loop.create_future()
+        return Wait(system.cells.get(f"/{self.run_id}"), START_OF)
+
+    def _give_up_waiting(self) -> None:
+        if self._predecessor is not None and not self._predecessor.done():
+            self._predecessor.set_result(None)
+
+    def _time_out(self) -> None:
+        """Interrupt all that runs. The events of its end still come, and then `AskTimeout`."""
+        # A run that has its result is in time, even if its events are still being read.
+        self._late = not (self._over or self._aborted or (self._items and self._items.is_ended))
+        self._give_up_waiting()
+        if self._cell is not None:
+            self._system.stop_cell(self._cell, "now")
+
+    async def _end(self, mode: StopManner) -> None:
+        """Stop what still runs, and wait for its end."""
+        self._over = True
+        items, cell = self._items, self._cell
+        if items is not None and mode == "now":
+            items.close()
+        elif items is not None:
+            items.unbound()
+        try:
+            if cell is not None:
+                if not self._left:
+                    self._system.stop_cell(cell, mode)
+                await self._joined(cell)
+            if items is not None and self._is_followed:
+                with suppress(Exception):  # it is known already
+                    async for item in items:
+                        if type(item) is StreamEvent:
+                            self._rest.append(item.event)
+        finally:
+            if items is not None:
+                items.close()
+            if self._timer is not None:
+                self._timer.cancel()
+            self._ended(self)
+
+    async def _joined(self, cell: Cell) -> None:
+        try:
+            await join(cell)
+        except CancelledError:
+            if cell.children:  # they still run, and no other code could stop them
+                self._system.stop_cell(cell, "now")
+                await join(cell)
+            raise
+
+    def __await__(self) -> Generator[Any, Any, TaskResult[Out_co]]:
+        """Run to the end, and return the result. An exception of the agent is raised."""
+        return self._finished().__await__()
+
+    async def _finished(self) -> TaskResult[Out_co]:
+        if self._items is None and self._starting is None:
+            self._is_followed = False
+        try:
+            while True:
+                await self._next()
+        except StopAsyncIteration:
+            pass
+        # Not above, where it would get another cause than the agent gave it.
+        if self._result is None and self._failure is not None:
+            raise self._failure  # another has heard of it before
+        return self.result
+
+    async def abort(self) -> None:
+        """Interrupt the run and all agents that work for it, and wait until they have ended.
+
+        The iteration continues with their last events. It ends with a result whose status is
+        `CANCELLED`. A run that has not started never starts. A run that already has its result
+        keeps it.
+        """
+        cell = self._cell
+        self._aborted = self._aborted or not self._over
+        self._give_up_waiting()
+        if cell is not None:
+            self._system.stop_cell(cell, "now")
+            await join(cell)
+        self._ended(self)
+
+    @override
+    async def aclose(self) -> None:
+        """Stop the run at once, and wait until it has ended."""
+        if not self._over:
+            await self._end("now")
+
+    @override
+    def __del__(self) -> None:
+        """Stop the run if it is not used any more. Warn if it was never iterated or awaited."""
+        self._forgotten()
+        if not (self._has_begun or self._aborted or sys.is_finalizing()):
+            warnings.warn(
+                (
+                    f"run {self.run_id!r} was never started; write await system.run(...), or "
+                    "iterate over the run"
+                ),
+                RuntimeWarning,
+                stacklevel=2,
+            )
+
+    @override
+    def _forgotten(self) -> None:
+        """Stop the run if it has started and not ended, from any thread."""
+        cell = self._cell
+        if self._over or self._left or cell is None or self._system.loop.is_closed():
+            return
+        self._left = True  # a second time it would cut short how the agent ends
+        on_its_thread(self._system, self._system.stop_cell, cell, "now")
+
+    @override
+    def __repr__(self) -> str:
+        state = "ended" if self._over else "running" if self._cell is not None else "not started"
+        return f"<AgentRun {self.run_id!r}, {state}>"

@@ -1,0 +1,316 @@
+"""`AgentSystem`: run agents and flows in an actor system, and find agents by their cards."""
+
+from __future__ import annotations
+
+from inspect import isawaitable
+from itertools import count
+from typing import TYPE_CHECKING, Any, Self, TypeAlias
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from typing_extensions import TypeVar, Unpack, override
+
+from effactor._arguments import count as a_count
+from effactor._arguments import seconds
+from effactor._quoting import quoted
+from effactor.agents._agent import AgentActor, check_agent
+from effactor.agents._run import AgentRun
+from effactor.agents._task import Task
+from effactor.flow._arguments import a_flow, a_function
+from effactor.programs._arguments import check_spawn
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import ActorRef
+    from effactor.actors._shutdown import ShutdownMode
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.agents._card import AgentCard
+    from effactor.agents._task import Assignment
+    from effactor.flow._flow import Flow
+    from effactor.programs._program import Program
+
+In = TypeVar("In")
+M = TypeVar("M")
+Out = TypeVar("Out")
+
+Catalogue: TypeAlias = "list[tuple[ActorRef[Any], AgentCard]]"
+"""Living agents, each with its card."""
+
+AHEAD = 256
+"""The default number of events that a run can produce before they are read."""
+
+
+class _Runs:
+    """The runs of an actor system, which may have several systems of agents."""
+
+    def __init__(self) -> None:
+        self.by_id: WeakValueDictionary[str, AgentRun[Any]] = WeakValueDictionary()
+        self.numbers = count(1)
+
+
+_RUNS: WeakKeyDictionary[ActorSystem, _Runs] = WeakKeyDictionary()
+
+
+class FlowAgent(AgentActor[In, Out]):
+    """Runs a flow as one task, so that the agents of the flow have a parent."""
+
+    def __init__(self, flow: Flow[In, Out]) -> None:
+        """Take the flow."""
+        self.flow: Flow[In, Out] = flow
+
+    @override
+    def execute(self, input: In, /) -> Program[Out, Exception]:
+        return self.flow.to_program(input)
+
+
+class AgentSystem:
+    """Runs agents in an actor system.
+
+    With `async with AgentSystem() as system`, the actor system stops at the end of the block.
+    Otherwise, call `await system.shutdown()`.
+
+    Attributes:
+        actor_system: The actor system.
+    """
+
+    def __init__(self, actor_system: ActorSystem | None = None) -> None:
+        """Create the system.
+
+        Args:
+            actor_system: The actor system of the agents; None creates a new one.
+        """
+        given: Any = actor_system
+        if given is not None and not isinstance(given, ActorSystem):
+            msg = (
+                "AgentSystem: actor_system must be an ActorSystem, "
+                f'got {quoted(given)}; write AgentSystem(ActorSystem("name"))'
+            )
+            raise TypeError(msg)
+        self.actor_system: ActorSystem = ActorSystem() if actor_system is None else actor_system
+        runs = _RUNS.setdefault(self.actor_system, _Runs())
+        self._runs, self._numbers = runs.by_id, runs.numbers
+
+    @property
+    def name(self) -> str:
+        """The actor system's name."""
+        return self.actor_system.name
+
+    # ------------------------------------------------------------ runs
+
+    def run(
+        self,
+        agent: Callable[[], Actor[Assignment[In, Out]]],
+        input: In,  # noqa: A002 - the word of the whole layer
+        run_id: str | None = None,
+        *,
+        timeout: float | None = None,
+        credits: int = AHEAD,  # noqa: A002 - the field's word
+    ) -> AgentRun[Out]:
+        """Start a new agent for one task, and follow its events.
+
+        `async for event in system.run(Summary, text)` yields the events, and `await` returns the
+        result. The agent stops at the end of the run.
+
+        Args:
+            agent: The agent's class, or a function without arguments that returns an agent.
+            input: The input of the task.
+            run_id: Name of the run; None creates a name.
+            timeout: Time limit for the whole run, in seconds.
+            credits: Number of events that the run may be ahead of its reader.
+
+        Returns:
+            The run. It starts when it is iterated or awaited.
+
+        Raises:
+            ValueError: If another run with this id has not ended.
+            TypeError: If *agent* does not return an agent.
+        """
+        check_spawn("run", agent, run_id, "agent", "run_id")
+        check_agent("run", agent)
+        seconds("run", "timeout", timeout)
+        if run_id is None:
+            name = self._free_name()
+        elif run_id in self._runs:
+            msg = (
+                f"run: run_id {run_id!r} belongs to another run that has not ended; leave out "
+                "run_id"
+            )
+            raise ValueError(msg)
+        else:
+            name = run_id
+        task = Task(input, name)
+        ahead = a_count("run", "credits", credits)
+        run: AgentRun[Out] = AgentRun(
+            system_of(self.actor_system), agent, task, timeout, ahead, self._forget
+        )
+        self._runs[name] = run
+        return run
+
+    def _free_name(self) -> str:
+        runs, cells = self._runs, system_of(self.actor_system).cells
+        while True:
+            name = f"run-{next(self._numbers)}"
+            if name not in runs and f"/{name}" not in cells:
+                return name
+
+    def _forget(self, run: AgentRun[Any]) -> None:
+        if self._runs.get(run.run_id) is run:  # else another has the id by now
+            del self._runs[run.run_id]
+
+    async def run_flow(self, flow: Flow[In, Out], input: In) -> Out:  # noqa: A002 - as in `run`
+        """Run a flow, and return its output.
+
+        Args:
+            flow: The flow.
+            input: Its input.
+
+        Returns:
+            The output of the flow. Failures are raised.
+
+        Raises:
+            TypeError: If *flow* is not a flow.
+        """
+        return await self.actor_system.run_free(a_flow("run_flow", "flow", flow).to_program(input))
+
+    def run_flow_stream(
+        self,
+        flow: Flow[In, Out],
+        input: In,  # noqa: A002 - as in `run`
+        run_id: str | None = None,
+        *,
+        timeout: float | None = None,
+        credits: int = AHEAD,  # noqa: A002 - the field's word
+    ) -> AgentRun[Out]:
+        """Run a flow, and follow the events of all its agents.
+
+        Args:
+            flow: The flow.
+            input: Its input.
+            run_id: See `run`.
+            timeout: See `run`.
+            credits: See `run`.
+
+        Returns:
+            The run, as for a single agent that does the task of the whole flow.
+
+        Raises:
+            TypeError: If *flow* is not a flow.
+        """
+        a_flow("run_flow_stream", "flow", flow)
+
+        def agent() -> AgentActor[In, Out]:
+            return FlowAgent(flow)
+
+        return self.run(agent, input, run_id, timeout=timeout, credits=credits)
+
+    async def abort(self, run_id: str) -> bool:
+        """Interrupt a run at once, with all agents that work for it.
+
+        Args:
+            run_id: The run's id.
+
+        Returns:
+            True if a run with this id was running.
+        """
+        run = self._runs.get(run_id)
+        if run is None:
+            return False
+        await run.abort()
+        return True
+
+    # ------------------------------------------------------------ agents
+
+    async def spawn(
+        self,
+        agent: Callable[[], Actor[M]],
+        name: str | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> ActorRef[M]:
+        """Start an agent that runs until it is stopped, as `ActorSystem.spawn` does.
+
+        Args:
+            agent: The agent's class, or a function without arguments that returns an agent.
+            name: Its name; None for a name made from the class name.
+            options: The options of the agent, see `SpawnOptions`.
+
+        Returns:
+            Its ref, for `await ref.ask(Task(...))` and `ref.ask_stream(Task(...))`.
+        """
+        return await self.actor_system.spawn(agent, name, **options)
+
+    def agents(self) -> Catalogue:
+        """List the running agents that have a card, in the order of their start.
+
+        Returns:
+            Their refs, each with its card.
+        """
+        found: Catalogue = []
+        for cell in list(system_of(self.actor_system).cells.values()):
+            kind = type(cell.actor)
+            if issubclass(kind, AgentActor) and kind.card is not AgentActor.card:
+                found.append((cell.ref, kind.describe()))
+        return found
+
+    async def discover_all(
+        self, match: Callable[[Catalogue], Sequence[Any] | Awaitable[Sequence[Any]]] | None = None
+    ) -> Catalogue:
+        """Select agents by their cards.
+
+        Args:
+            match: A function that gets the list of refs and cards, and returns the matching ones.
+                It may be `async def`, for example to ask a model. None selects all agents.
+
+        Returns:
+            The selected refs, each with its card.
+        """
+        catalogue = self.agents()
+        if match is None:
+            return catalogue
+        a_function("discover_all", "match", match, "those that fit")
+        chosen = match(catalogue)
+        return list(await chosen if isawaitable(chosen) else chosen)
+
+    async def discover_one(
+        self, match: Callable[[Catalogue], Any]
+    ) -> tuple[ActorRef[Any], AgentCard] | None:
+        """Select one agent by its card.
+
+        Args:
+            match: A function that gets the list of refs and cards, and returns one pair or None. It
+                may be `async def`.
+
+        Returns:
+            The ref and the card, or None.
+        """
+        a_function("discover_one", "match", match, "the one that fits")
+        chosen: Any = match(self.agents())
+        found: tuple[ActorRef[Any], AgentCard] | None = (
+            await chosen if isawaitable(chosen) else chosen
+        )
+        return found
+
+    # ------------------------------------------------------------ the end
+
+    async def shutdown(self, mode: ShutdownMode = "drain", timeout: float | None = 10.0) -> None:
+        """Stop all agents and the actor system; see `ActorSystem.shutdown`.
+
+        Args:
+            mode: The mode.
+            timeout: Seconds after which running handlers are cancelled; None for no limit.
+        """
+        await self.actor_system.shutdown(mode, timeout=timeout)
+
+    async def __aenter__(self) -> Self:
+        """Start the actor system."""
+        await self.actor_system.__aenter__()
+        return self
+
+    async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - as the other takes them
+        """Shut down the actor system."""
+        await self.actor_system.__aexit__(*error)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<AgentSystem over {self.actor_system!r}>"

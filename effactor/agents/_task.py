@@ -1,0 +1,227 @@
+"""`Task` and `TaskResult`: the request to an agent and its reply."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+from typing import TYPE_CHECKING, Any, Generic, Protocol, cast, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.actors._message import PLAIN, TaskMessage
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+In_co = TypeVar("In_co", covariant=True)
+Out = TypeVar("Out")
+Out_co = TypeVar("Out_co", covariant=True)
+Out_contra = TypeVar("Out_contra", contravariant=True)
+Out2 = TypeVar("Out2")
+
+
+# Not slots: in Python 3.11 `Task[int](...)` fails for frozen generics with slots.
+@final
+@dataclass(frozen=True)
+class Task(TaskMessage, Generic[In_co]):
+    """A task for an agent: `await ref.ask(Task("a long text"))`.
+
+    Attributes:
+        input: The argument of `execute`.
+        id: The id in events and in the result; None for a number from the agent's system.
+    """
+
+    input: In_co
+    id: str | None = None
+
+    def __init__(self, input: In_co, id: str | None = None) -> None:  # noqa: A002 - the fields
+        """Store the fields."""
+        # A frozen dataclass's own calls a function for each field: twice as slow, for each task.
+        fields = self.__dict__
+        fields["input"] = input
+        fields["id"] = id
+
+    @override
+    def _reply_by(self, execute: Callable[[Any], Any]) -> Any:
+        return TaskResult(self.id or "", execute(self.input))
+
+
+if TYPE_CHECKING:
+
+    class Assignment(Protocol[In_co, Out_contra]):  # type: ignore[misc]  # pyright: ignore[reportInvalidTypeVarUse]
+        """The type of a `Task[In]` for an agent whose output is an `Out`: what its ref takes.
+
+        `ActorRef[Assignment[str, int]]` names the agent's types, for checkers alone.
+        """
+
+        @property
+        def input(self) -> In_co:
+            """What `execute` gets."""
+            ...
+
+else:
+
+    class Assignment:
+        """The type of a `Task[In]` for an agent whose output is an `Out`. It has no instances.
+
+        An agent may have handlers for other messages, so that it declares none.
+        """
+
+        def __class_getitem__(cls, types: Any) -> Any:
+            return Any
+
+
+class TaskStatus(Enum):
+    """The state of a task."""
+
+    PENDING = "pending"
+    RUNNING = "running"
+    COMPLETED = "completed"
+    FAILED = "failed"
+    CANCELLED = "cancelled"
+
+
+@final
+@dataclass(frozen=True)
+class TaskResult(Generic[Out_co]):
+    """The result of a task: an output or an error.
+
+    An ask raises the agent's exception, so its reply always has an output. Results with errors come
+    from `TaskResult.failed`, `flatMap` and quorums.
+
+    Attributes:
+        task_id: The task's id.
+        output: The result of `execute`, or the list of chunks of an async generator. None if there
+            is an error.
+        error: The error, or None.
+        status: `COMPLETED`, `FAILED` or `CANCELLED`.
+    """
+
+    task_id: str
+    output: Out_co = cast("Out_co", None)  # noqa: RUF009 - None stands for any output where there is none
+    error: BaseException | None = None
+    status: TaskStatus = TaskStatus.COMPLETED
+
+    def __init__(
+        self,
+        task_id: str,
+        output: Out_co = cast("Out_co", None),  # noqa: B008 - as above
+        error: BaseException | None = None,
+        status: TaskStatus = TaskStatus.COMPLETED,
+    ) -> None:
+        """Store the fields."""
+        fields = self.__dict__  # as in a `Task`
+        fields["task_id"] = task_id
+        fields["output"] = output
+        fields["error"] = error
+        fields["status"] = status
+
+    @staticmethod
+    def pure(output: Out, task_id: str = "") -> TaskResult[Out]:
+        """Create a successful result without a task.
+
+        Args:
+            output: The output.
+            task_id: The id in the result.
+
+        Returns:
+            The result.
+        """
+        return TaskResult(task_id, output)
+
+    @staticmethod
+    def failed(error: BaseException, task_id: str = "") -> TaskResult[Any]:
+        """Create the result of a failed task.
+
+        Args:
+            error: The error.
+            task_id: The task's id.
+
+        Returns:
+            The result.
+        """
+        return TaskResult(task_id, error=error, status=TaskStatus.FAILED)
+
+    @property
+    def is_success(self) -> bool:
+        """Whether there is an output."""
+        return self.status is TaskStatus.COMPLETED
+
+    @property
+    def is_failure(self) -> bool:
+        """Whether there is no output."""
+        return self.status is not TaskStatus.COMPLETED
+
+    def get_or_raise(self) -> Out_co:
+        """Return the output.
+
+        Returns:
+            The output, which may be None.
+
+        Raises:
+            BaseException: The error, if there is one.
+            RuntimeError: If there is neither.
+        """
+        if self.is_success:
+            return self.output
+        if self.error is not None:
+            raise self.error
+        msg = f"task {self.task_id!r} has no output: it is {self.status.value}"
+        raise RuntimeError(msg)
+
+    def map(self, function: Callable[[Out_co], Out2]) -> TaskResult[Out2]:
+        """Apply a function to the output, if there is one.
+
+        Args:
+            function: Takes the output.
+
+        Returns:
+            The result with the new output; a failure stays unchanged.
+        """
+        if self.is_failure:
+            return cast("TaskResult[Out2]", self)
+        return TaskResult(self.task_id, function(self.output))
+
+    def flatMap(self, function: Callable[[Out_co], TaskResult[Out2]]) -> TaskResult[Out2]:
+        """Apply a function that returns another result, if there is an output.
+
+        Args:
+            function: Takes the output.
+
+        Returns:
+            The result of the function; a failure stays unchanged.
+        """
+        return cast("TaskResult[Out2]", self) if self.is_failure else function(self.output)
+
+    def apply(self, function: TaskResult[Callable[[Out_co], Out2]]) -> TaskResult[Out2]:
+        """Apply a function that is the output of another result.
+
+        Args:
+            function: The result that contains the function.
+
+        Returns:
+            The result with another output, or a failure.
+        """
+        return function.flatMap(self.map)
+
+
+PLAIN.add(TaskResult)
+
+
+def a_result(answer: Any) -> TaskResult[Any]:
+    """Return the reply to a task if it is one of an agent.
+
+    Args:
+        answer: The reply to a task.
+
+    Returns:
+        The reply.
+
+    Raises:
+        TypeError: If a function has made an actor that is not an agent.
+    """
+    if isinstance(answer, TaskResult):
+        return answer  # pyright: ignore[reportUnknownVariableType]
+    msg = f"an agent must reply with a TaskResult, got {quoted(answer)}: derive it from AgentActor"
+    raise TypeError(msg)

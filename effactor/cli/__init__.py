@@ -1,0 +1,1 @@
+"""The command `effactor`. It needs the extra `cli`: click and rich."""

@@ -1,0 +1,142 @@
+"""Print to stdout and stderr: results, documents for other programs, and errors."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import contextmanager, redirect_stdout, suppress
+from typing import TYPE_CHECKING, Any, Final, TextIO, cast
+
+import click
+
+from effactor._printable import printable
+from effactor.cli._wrong_input import WrongInput
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+    from rich.console import RenderableType
+
+_WIDTH: Final = 120  # of a file or a pipe, which has none of its own
+
+
+class _Stdout:
+    """The standard output. It stores the error of a failed write.
+
+    The user's code may have printed the text. Then its exception has the same cause.
+    """
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self.error: OSError | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+    def write(self, text: str) -> int:
+        try:
+            return self._stream.write(text)
+        except OSError as error:
+            self.error = error
+            raise
+
+    def flush(self) -> None:
+        try:
+            self._stream.flush()
+        except OSError as error:
+            self.error = error
+            raise
+
+
+@contextmanager
+def whole_output() -> Generator[None]:
+    """Make sure that stdout takes all that is printed in the block.
+
+    Raises:
+        WrongInput: If it does not: a pipe is closed, or a disk full.
+    """
+    # A shell may close it: `effactor ... >&-`.
+    stdout: TextIO = sys.stdout or open(os.devnull, "w", encoding="utf-8")  # noqa: PTH123, SIM115
+    watched: Any = _Stdout(stdout)
+    with redirect_stdout(watched):
+        _reconfigure(errors="backslashreplace")  # a name may have what the encoding has not
+        try:
+            yield
+        finally:
+            with suppress(OSError):
+                watched.flush()
+            check_output()
+
+
+def check_output() -> None:
+    """Check that stdout has taken all that was printed so far.
+
+    Raises:
+        WrongInput: If it has not.
+    """
+    error: OSError | None = getattr(sys.stdout, "error", None)
+    if error is not None:
+        # Python would try again when it ends, and print a traceback.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        msg = f"cannot write to stdout: {error.strerror}"
+        raise WrongInput(msg)
+
+
+def text(lines: str) -> None:
+    """Print text to stdout, never wrapped, for people."""
+    _write(f"{printable(lines)}\n")
+
+
+def output(*parts: RenderableType) -> None:
+    """Print tables and styled text to stdout; text is taken without markup."""
+    from rich.console import Console
+
+    console = Console(markup=False, highlight=False, soft_wrap=False)
+    if not console.is_terminal:
+        console.width = _WIDTH
+    with console.capture() as shown:
+        for part in parts:
+            console.print(part)
+    _write(shown.get())
+
+
+def story(lines: str) -> None:
+    """Print how a failure came about: what was found, until the first empty line, in colour.
+
+    There is none in a file or pipe, nor where `NO_COLOR` is set.
+    """
+    from rich.console import Console
+    from rich.text import Text
+
+    console = Console(markup=False, highlight=False, soft_wrap=True)
+    finding, _, rest = printable(lines).partition("\n\n")
+    with console.capture() as shown:
+        console.print(Text(finding, style="red"))
+        console.print(Text(f"\n{rest}"))
+    _write(shown.get())
+
+
+def answer(content: str) -> None:
+    """Print to stdout what the user's program returned: as it is, but to a terminal."""
+    _write(f"{printable(content) if sys.stdout.isatty() else content}\n")
+
+
+def document(content: str) -> None:
+    """Print to stdout what other programs read, such as YAML: in UTF-8."""
+    _reconfigure(encoding="utf-8")
+    answer(content)
+
+
+def _write(content: str) -> None:
+    sys.stdout.write(content)
+    sys.stdout.flush()  # before anything goes to stderr
+
+
+def _reconfigure(**how: str) -> None:
+    with suppress(AttributeError):  # it is no file where `main` is called from Python
+        cast("Any", sys.stdout).reconfigure(**how)
+
+
+def error(lines: str) -> None:
+    """Print text to stderr."""
+    click.echo(printable(lines), err=True)

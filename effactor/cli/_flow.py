@@ -1,0 +1,139 @@
+"""`effactor flow`: check, draw and describe written flows."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+import click
+from typing_extensions import TypeVar
+
+import effactor.cli._console as console
+from effactor.cli._exit_status import FINE, FOUND
+from effactor.cli._targets import load_module
+from effactor.cli._wrong_input import WrongInput
+from effactor.errors import BadFlow
+from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
+from effactor.flow._serialization.names import Registry
+from effactor.flow._serialization.schema import schema
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+A = TypeVar("A")
+
+_FILE = click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+_REGISTRY = click.option(
+    "--registry",
+    "modules",
+    metavar="MODULE",
+    multiple=True,
+    help=(
+        "Module with the agents and functions that the flow uses. Repeat the option for several "
+        "modules."
+    ),
+)
+
+
+@click.group(
+    no_args_is_help=False,  # as an error it would be in one line
+    invoke_without_command=True,
+)
+@click.pass_context
+def flow(context: click.Context) -> None:
+    """Check, draw and convert flows in YAML or JSON.
+
+    \b
+    effactor flow validate pipeline.yaml --registry shop.agents
+    effactor flow draw pipeline.yaml --registry shop.agents > pipeline.mmd
+    effactor flow schema --registry shop.agents > flow.schema.json
+    """  # noqa: D301 - \b is click's mark for lines to keep
+    if context.invoked_subcommand is None:
+        click.echo(context.get_help())
+
+
+@flow.command(short_help="Check a flow without running it.")
+@_FILE
+@_REGISTRY
+@click.option("--json", "as_json", is_flag=True, help="Print the problems as JSON.")
+def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
+    """Check the syntax, the names and the types of a flow.
+
+    The flow does not run. Exit status 1 means that the flow has an error.
+    """
+    try:
+        check = partial(check_text, is_json=_is_json(file))
+        problems = [str(problem) for problem in _read(file, modules, check)]
+    except BadFlow as error:
+        problems = list(error.problems)
+    if as_json:
+        console.text(json.dumps({"file": str(file), "ok": not problems, "problems": problems}))
+    elif problems:
+        console.text("\n".join(f"{file}: {problem}" for problem in problems))
+    else:
+        console.text(f"{file}: no problems")
+    return FOUND if problems else FINE
+
+
+@flow.command(short_help="Draw a flow.")
+@_FILE
+@_REGISTRY
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice(["mermaid", "yaml", "json"]),
+    default="mermaid",
+    show_default=True,
+    help="Output format.",
+)
+def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", "json"]) -> int:
+    """Draw a flow, or convert it to another format."""
+    try:
+        found = _read(file, modules, from_json if _is_json(file) else from_yaml)
+    except BadFlow as error:
+        msg = f"{file}: {error.problems[0]}"
+        raise WrongInput(msg) from None
+    names = _registry(modules)
+    if form == "yaml":
+        text = found.to_yaml(names)
+    elif form == "json":
+        text = found.to_json(names)
+    else:
+        text = found.to_mermaid()
+    console.document(text.rstrip("\n"))
+    return FINE
+
+
+@flow.command("schema", short_help="Print the JSON Schema of flows.")
+@_REGISTRY
+def print_schema(modules: tuple[str, ...]) -> int:
+    """Print the JSON Schema of flow files, for editors."""
+    console.text(json.dumps(schema(_registry(modules) if modules else None), indent=2))
+    return FINE
+
+
+def _registry(modules: tuple[str, ...]) -> Registry:
+    return Registry(*(load_module(name) for name in modules))
+
+
+def _is_json(file: Path) -> bool:
+    return file.suffix == ".json"
+
+
+def _read(file: Path, modules: tuple[str, ...], read: Callable[[str, Registry], A]) -> A:
+    names = _registry(modules)
+    try:
+        text = file.read_text(encoding="utf-8-sig")
+    except UnicodeDecodeError:
+        msg = f"{file} is not a text file"
+        raise WrongInput(msg) from None
+    try:
+        return read(text, names)
+    except BadFlow as error:
+        if modules:
+            raise
+        unknown = "is not in the registry"
+        said = f"{unknown}, which is empty; name a module with --registry MODULE"
+        raise BadFlow(tuple(each.replace(unknown, said) for each in error.problems)) from None

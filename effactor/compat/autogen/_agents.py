@@ -1,0 +1,212 @@
+"""`Agent`, the protocol of agents, and `RoutedAgent`, with a handler for each message class."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, runtime_checkable
+
+from typing_extensions import override
+
+from effactor.compat.autogen._contexts import AgentInstantiationContext
+from effactor.compat.autogen._handlers import handlers_of, never_waits
+from effactor.compat.autogen._subscriptions import TopicPrefixSubscription, TopicSubscription
+from effactor.errors import Unhandled
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from effactor.compat.autogen._cancellation import CancellationToken
+    from effactor.compat.autogen._contexts import MessageContext
+    from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
+    from effactor.compat.autogen._handlers import Handler, Method
+    from effactor.compat.autogen._ids import AgentId, AgentMetadata, AgentType, MessageChannel
+
+
+@runtime_checkable
+class Agent(Protocol):
+    """The protocol of agents. Handlers of one agent may overlap at each `await`."""
+
+    @property
+    def id(self) -> AgentId:
+        """The agent's id."""
+        ...
+
+    @property
+    def metadata(self) -> AgentMetadata:
+        """The agent's metadata."""
+        ...
+
+    def on_message(self, message: Any, ctx: MessageContext) -> Awaitable[Any]:
+        """Handle a message. The sender of an RPC gets the result or the exception."""
+        ...
+
+    async def save_state(self) -> Mapping[str, Any]:
+        """Return the agent's state, which should be JSON data."""
+        ...
+
+    async def load_state(self, state: Mapping[str, Any]) -> None:
+        """Restore a state that `save_state` returned."""
+        ...
+
+    async def close(self) -> None:
+        """Release resources when the engine closes."""
+        ...
+
+
+class RoutedAgent:
+    """Base class of agents with a handler for each message class.
+
+    The handler of the message's class, or else of its nearest base class, handles the message.
+    Without a handler, a sent message fails with `Unhandled`, and a published message is ignored.
+
+    Args:
+        description: What the agent does.
+
+    Raises:
+        RuntimeError: If it is not created by the builder of an engine.
+    """
+
+    topics: ClassVar[tuple[str, ...]] = ()
+    """The topics of the class; see `topic_subscription`."""
+
+    may_wait: ClassVar[bool] = True
+    """Whether handlers may overlap, because one of them has an `await`. Others run quicker."""
+
+    _handlers: ClassVar[dict[type[Any], tuple[Handler, ...]]] = {}
+    # Of classes of messages for which there is no choice.
+    _only_handlers: ClassVar[dict[type[Any], Method]] = {}
+
+    def __init__(self, description: str) -> None:
+        """Get the id from the engine that creates the agent."""
+        self._engine = AgentInstantiationContext.current_engine()
+        self._id = AgentInstantiationContext.current_agent_id()
+        self._description = description
+
+    @override
+    def __init_subclass__(cls, **kwargs: Any) -> None:
+        """Find and check the handlers."""
+        super().__init_subclass__(**kwargs)
+        cls._handlers = handlers_of(cls)
+        cls._only_handlers = {
+            kind: handlers[0].method
+            for kind, handlers in cls._handlers.items()
+            if handlers[0].takes_all
+        }
+        own = (cls.on_message, cls.on_unhandled_message)
+        cls.may_wait = own != (RoutedAgent.on_message, RoutedAgent.on_unhandled_message) or any(
+            not never_waits(each.method) for several in cls._handlers.values() for each in several
+        )
+
+    @property
+    def id(self) -> AgentId:
+        """The agent's id."""
+        return self._id
+
+    @property
+    def engine(self) -> AgentEngine:
+        """The engine that runs the agent."""
+        return self._engine
+
+    @property
+    def metadata(self) -> AgentMetadata:
+        """The agent's metadata."""
+        return {"type": self._id.type, "key": self._id.key, "description": self._description}
+
+    def on_message(self, message: Any, ctx: MessageContext) -> Awaitable[Any]:
+        """Call the first matching handler of a message."""
+        kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
+        method = self._only_handlers.get(kind)
+        if method is not None:
+            return method(self, message, ctx)
+        for base in kind.__mro__:
+            for handler in self._handlers.get(base, ()):
+                if handler.takes(message, ctx):
+                    return handler.method(self, message, ctx)
+        return self.on_unhandled_message(message, ctx)
+
+    async def on_unhandled_message(self, message: Any, ctx: MessageContext) -> Any:
+        """Handle a message without a matching handler.
+
+        Raises:
+            Unhandled: If its sender waits for a reply.
+        """
+        if ctx.is_rpc:
+            raise Unhandled(str(self.id), message, tuple(kind.__name__ for kind in self._handlers))
+
+    async def send_message(
+        self,
+        message: Any,
+        recipient: AgentId,
+        *,
+        cancellation_token: CancellationToken | None = None,
+        message_id: str | None = None,
+    ) -> Any:
+        """Send a message as this agent; see `AgentEngine.send_message`."""
+        return await self._engine.send_message(
+            message,
+            recipient,
+            sender=self._id,
+            cancellation_token=cancellation_token,
+            message_id=message_id,
+        )
+
+    async def publish_message(
+        self,
+        message: Any,
+        message_channel: MessageChannel,
+        *,
+        cancellation_token: CancellationToken | None = None,
+        message_id: str | None = None,
+    ) -> None:
+        """Publish a message as this agent, which does not receive it itself."""
+        await self._engine.publish_message(
+            message,
+            message_channel,
+            sender=self._id,
+            cancellation_token=cancellation_token,
+            message_id=message_id,
+        )
+
+    async def save_state(self) -> Mapping[str, Any]:
+        """Return the agent's state; by default an empty one."""
+        return {}
+
+    async def load_state(self, state: Mapping[str, Any]) -> None:
+        """Restore a state; by default do nothing."""
+
+    async def close(self) -> None:
+        """Release resources; by default do nothing."""
+
+    @classmethod
+    async def register(
+        cls,
+        engine: AgentEngine,
+        type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
+        factory: Callable[[], Self | Awaitable[Self]],
+        *,
+        skip_class_subscriptions: bool = False,
+        skip_direct_message_subscription: bool = False,
+    ) -> AgentType:
+        """Register a builder of such agents, and subscribe them.
+
+        Args:
+            engine: The engine.
+            type: The name of the new type.
+            factory: A function without arguments, `def` or `async def`, that returns an agent. It
+                is called for the first message to the agent.
+            skip_class_subscriptions: Whether to ignore `topics`.
+            skip_direct_message_subscription: Whether to skip the subscription to topics that start
+                with the type's name and a colon, which reach only agents of this type.
+
+        Returns:
+            The type.
+
+        Raises:
+            ValueError: If the type is registered already.
+        """
+        made = await engine.register_agent_builder(type, factory, expected_class=cls)
+        if not skip_class_subscriptions:
+            for topic in dict.fromkeys(cls.topics):
+                await engine.subscribe(TopicSubscription(topic, made.type))
+        if not skip_direct_message_subscription:
+            await engine.subscribe(TopicPrefixSubscription(f"{made.type}:", made.type))
+        return made

@@ -1,0 +1,109 @@
+"""Contexts for handlers and builders of agents."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+    from effactor.compat.autogen._cancellation import CancellationToken
+    from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
+    from effactor.compat.autogen._ids import AgentId, MessageChannel
+
+_HANDLING: Final[ContextVar[AgentId | None]] = ContextVar("effactor_engine_handling", default=None)
+_BUILDING: Final[ContextVar[tuple[AgentEngine, AgentId] | None]] = ContextVar(
+    "effactor_engine_building", default=None
+)
+
+
+@dataclass(slots=True)
+class MessageContext:
+    """The metadata of a message, for its handler.
+
+    Attributes:
+        sender: The agent that sent the message; None for code outside of agents.
+        message_channel: The channel of a published message; None for a message to this agent.
+        is_rpc: Whether the sender waits for the result of the handler.
+        cancellation_token: The token that cancels the message and its handler.
+        message_id: The id of the message.
+    """
+
+    sender: AgentId | None
+    message_channel: MessageChannel | None
+    is_rpc: bool
+    cancellation_token: CancellationToken
+    message_id: str
+
+
+class MessageHandlerContext:
+    """Returns the agent whose handler is running."""
+
+    @staticmethod
+    def current() -> AgentId | None:
+        """Return the agent whose handler is running, or None."""
+        return _HANDLING.get()
+
+    @staticmethod
+    def agent_id() -> AgentId:
+        """Return the agent whose handler is running.
+
+        Raises:
+            RuntimeError: Outside of handlers.
+        """
+        agent = _HANDLING.get()
+        if agent is None:
+            msg = "MessageHandlerContext.agent_id: no handler of an agent is running here"
+            raise RuntimeError(msg)
+        return agent
+
+    @staticmethod
+    def enter(agent: AgentId) -> None:
+        """Let the code of this context, and the tasks that it makes, act as *agent*."""
+        _HANDLING.set(agent)
+
+
+class AgentInstantiationContext:
+    """Returns the engine and id of the agent that is being created, in its builder."""
+
+    @staticmethod
+    def current_engine() -> AgentEngine:
+        """Return the engine.
+
+        Raises:
+            RuntimeError: If no agent is being created here.
+        """
+        return _building()[0]
+
+    @staticmethod
+    def current_agent_id() -> AgentId:
+        """Return the id that the new agent will have.
+
+        Raises:
+            RuntimeError: If no agent is being created here.
+        """
+        return _building()[1]
+
+    @staticmethod
+    @contextmanager
+    def populate_context(context: tuple[AgentEngine, AgentId]) -> Generator[None, None, None]:
+        """Create an agent in this block, also in a test without an engine."""
+        token = _BUILDING.set(context)
+        try:
+            yield
+        finally:
+            _BUILDING.reset(token)
+
+
+def _building() -> tuple[AgentEngine, AgentId]:
+    context = _BUILDING.get()
+    if context is None:
+        msg = (
+            "an agent is made by its engine: register a function that makes it, as in "
+            'await MyAgent.register(engine, "my_agent", lambda: MyAgent("..."))'
+        )
+        raise RuntimeError(msg)
+    return context

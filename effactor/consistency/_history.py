@@ -1,0 +1,363 @@
+"""`History`: records the operations of clients, with their start, end and result.
+
+The order of the records is the real-time order: an operation that ended before another
+began precedes it. So it holds in the simulator too, where virtual time may stand still.
+The four kinds of records are Jepsen's: invoke, ok, fail, info.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, overload
+
+from typing_extensions import TypeVar, override
+
+import effactor.consistency._recording as recording
+from effactor._quoting import quoted
+from effactor.consistency._outcomes import of_ask
+from effactor.errors import is_one_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator
+
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef
+    from effactor.consistency._outcomes import Outcome
+    from effactor.errors import AskFailed
+    from effactor.programs._program import Program
+
+A = TypeVar("A")
+E = TypeVar("E")
+F = TypeVar("F")
+M = TypeVar("M")
+R = TypeVar("R")
+
+
+@dataclass(frozen=True, slots=True)
+class RecordedOperation:
+    """One operation of a history.
+
+    Attributes:
+        number: The number of the operation, in order of start, from 0.
+        client: The name of the client, for reports.
+        value: The operation, such as `Write(3)` or a message.
+        begin: Number of the record of the start.
+        end: Number of the record of the end; None for a pending operation.
+        outcome: `"ok"` if there was a reply; `"fail"` if the operation certainly had no effect;
+            `"info"` if this is unknown, also for a pending operation.
+        result: The reply if the outcome is `"ok"`, else the error.
+        began_at: The start time in seconds on the history's clock, or None.
+        ended_at: The end time in seconds on the same clock, or None.
+    """
+
+    number: int
+    client: str
+    value: Any
+    begin: int
+    end: int | None = None
+    outcome: Outcome = "info"
+    result: Any = None
+    began_at: float | None = None
+    ended_at: float | None = None
+
+    @override
+    def __str__(self) -> str:
+        match self.outcome:
+            case "ok":
+                return f"{quoted(self.value)} -> {quoted(self.result)}"
+            case "fail":
+                return f"{quoted(self.value)} failed"
+            case "info":
+                return f"{quoted(self.value)} -> ?"
+
+
+class History:
+    """A recorder of operations. Create a new one for each run."""
+
+    __slots__ = ("_clock", "_operations", "_records")
+
+    def __init__(self, clock: Callable[[], float] | None = None) -> None:
+        """Begin empty.
+
+        Args:
+            clock: A function that returns the time in seconds, such as `time.time`, or None. It is
+                for reports only. Programs use `free_now`.
+
+        Raises:
+            TypeError: If *clock* is not a function.
+        """
+        if clock is not None and not callable(clock):
+            msg = f"History: clock must be a function that returns seconds, got {quoted(clock)}"
+            raise TypeError(msg)
+        self._clock: Callable[[], float] | None = clock
+        self._operations: list[RecordedOperation] = []
+        self._records: int = 0
+
+    @property
+    def operations(self) -> tuple[RecordedOperation, ...]:
+        """The operations so far, in order of start."""
+        return tuple(self._operations)
+
+    def __len__(self) -> int:
+        return len(self._operations)
+
+    def __iter__(self) -> Iterator[RecordedOperation]:
+        return iter(self.operations)
+
+    # ------------------------------------------------------------ by hand
+
+    def invoke(self, operation: Any, *, client: str = "", at: float | None = None) -> int:
+        """Record the start of an operation.
+
+        Args:
+            operation: The operation.
+            client: The name of the client, for reports.
+            at: The time in seconds; None uses the clock, if there is one.
+
+        Returns:
+            The number of the operation, for `ok`, `fail` or `info`.
+        """
+        number = len(self._operations)
+        began_at = self._now(at)
+        self._operations.append(
+            RecordedOperation(number, client, operation, self._records, began_at=began_at)
+        )
+        self._records += 1
+        return number
+
+    def ok(self, number: int, result: Any = None, *, at: float | None = None) -> None:
+        """Record that an operation succeeded with a reply.
+
+        Args:
+            number: The number from `invoke`.
+            result: The reply.
+            at: The time in seconds; None uses the clock, if there is one.
+
+        Raises:
+            ValueError: If the operation does not exist or has already ended.
+        """
+        self.end("ok", number, result, at=at)
+
+    def fail(self, number: int, error: object = None, *, at: float | None = None) -> None:
+        """Record that an operation failed and certainly has no effect.
+
+        Args:
+            number: The number from `invoke`.
+            error: The error.
+            at: The time in seconds; None uses the clock, if there is one.
+
+        Raises:
+            ValueError: If the operation does not exist or has already ended.
+        """
+        self.end("fail", number, error, at=at)
+
+    def info(self, number: int, error: object = None, *, at: float | None = None) -> None:
+        """Record that the effect of an operation is unknown, for example after a timeout.
+
+        Args:
+            number: The number from `invoke`.
+            error: The error, such as a timeout.
+            at: The time in seconds; None uses the clock, if there is one.
+
+        Raises:
+            ValueError: If the operation does not exist or has already ended.
+        """
+        self.end("info", number, error, at=at)
+
+    def end(self, outcome: Outcome, number: int, result: Any, *, at: float | None = None) -> None:
+        """Record the end of an operation; `ok`, `fail` and `info` do.
+
+        Args:
+            outcome: Which of the three.
+            number: The number from `invoke`.
+            result: The reply or the error.
+            at: The time in seconds; None uses the clock, if there is one.
+
+        Raises:
+            ValueError: If the operation does not exist or has already ended.
+        """
+        if not 0 <= number < len(self._operations):
+            msg = f"history.{outcome}: no operation {quoted(number)}; use the number from invoke"
+            raise ValueError(msg)
+        operation = self._operations[number]
+        if operation.end is not None:
+            msg = f"history.{outcome}: operation {number} has ended already: {operation}"
+            raise ValueError(msg)
+        self._operations[number] = replace(
+            operation,
+            end=self._records,
+            outcome=outcome,
+            result=result,
+            ended_at=self._now(at),
+        )
+        self._records += 1
+
+    def _now(self, at: float | None) -> float | None:
+        return self._clock() if at is None and self._clock is not None else at
+
+    # ------------------------------------------------------------ as programs
+
+    # A message may declare a reply or not: the overloads overlap, and the first wins.
+    @overload
+    def free_ask(  # type: ignore[overload-overlap]
+        self,
+        ref: ActorRef[M],
+        message: Query[M, R, E],
+        *,
+        operation: Any = None,
+        client: str | None = None,
+        timeout: float | None = None,
+        no_effect: tuple[type[Any], ...] = (),
+    ) -> Program[R, AskFailed | E]: ...
+    @overload
+    def free_ask(
+        self,
+        ref: ActorRef[M],
+        message: M,
+        *,
+        operation: Any = None,
+        client: str | None = None,
+        timeout: float | None = None,
+        no_effect: tuple[type[Any], ...] = (),
+    ) -> Program[Any, AskFailed]: ...
+    def free_ask(
+        self,
+        ref: ActorRef[Any],
+        message: Any,
+        *,
+        operation: Any = None,
+        client: str | None = None,
+        timeout: float | None = None,
+        no_effect: tuple[type[Any], ...] = (),
+    ) -> Program[Any, Any]:
+        """Ask an actor, and record the ask as an operation.
+
+        The outcome is `ok` for a reply or a declared failure, `fail` if the message was certainly
+        not handled, and `info` otherwise.
+
+        Args:
+            ref: The actor to ask.
+            message: The message.
+            operation: What to record, such as `Read()`; None records the message.
+            client: The name of the client, for reports; None for the path of the actor or run.
+            timeout: Seconds to wait for the reply, as for `free_ask`.
+            no_effect: Classes of failures after which the message certainly had no effect.
+
+        Returns:
+            A program with the same result as `free_ask`.
+        """
+        return recording.asking(self, ref, message, operation, client, timeout, no_effect)
+
+    def free_record(
+        self,
+        operation: Any,
+        program: Program[A, E, F],
+        *,
+        client: str | None = None,
+        no_effect: tuple[type[Any], ...] = (),
+    ) -> Program[A, E, F]:
+        """Run a program, and record it as one operation.
+
+        After a failure, a defect or an interrupt, the outcome is `info`.
+
+        Args:
+            operation: The operation to record.
+            program: The program.
+            client: The name of the client, for reports; None for the path of the actor or run.
+            no_effect: Classes of failures after which the operation certainly had no effect.
+
+        Returns:
+            A program that ends as *program* does.
+        """
+        return recording.running(self, operation, program, client, no_effect)
+
+    # ------------------------------------------------------------ in async code
+
+    @overload
+    async def ask(
+        self,
+        ref: ActorRef[M],
+        message: Query[M, R, Any],
+        *,
+        operation: Any = None,
+        client: str = "",
+        timeout: float | None = None,
+        no_effect: tuple[type[BaseException], ...] = (),
+    ) -> R: ...
+    @overload
+    async def ask(
+        self,
+        ref: ActorRef[M],
+        message: M,
+        *,
+        operation: Any = None,
+        client: str = "",
+        timeout: float | None = None,
+        no_effect: tuple[type[BaseException], ...] = (),
+    ) -> Any: ...
+    async def ask(
+        self,
+        ref: ActorRef[Any],
+        message: Any,
+        *,
+        operation: Any = None,
+        client: str = "",
+        timeout: float | None = None,
+        no_effect: tuple[type[BaseException], ...] = (),
+    ) -> Any:
+        """Ask, and record the ask as an operation: `await history.ask(ref, message)`.
+
+        Args:
+            ref: The actor to ask.
+            message: The message.
+            operation: The operation to record; None records the message.
+            client: The name of the client, for reports.
+            timeout: Seconds to wait for the reply.
+            no_effect: Exceptions after which the message certainly had no effect.
+
+        Returns:
+            The reply. It raises the errors of `ref.ask`.
+        """
+        number = self.invoke(message if operation is None else operation, client=client)
+        reply: Any
+        try:
+            reply = await ref.ask(message, timeout=timeout)
+        except BaseException as error:
+            sure = is_one_of(error, no_effect)
+            self.end("fail" if sure else of_ask(error, ref, message), number, error)
+            raise
+        self.ok(number, reply)
+        return reply
+
+    async def record(
+        self,
+        operation: Any,
+        awaitable: Awaitable[A],
+        *,
+        client: str = "",
+        no_effect: tuple[type[BaseException], ...] = (),
+    ) -> A:
+        """Await an awaitable, and record it as one operation.
+
+        Args:
+            operation: The operation to record.
+            awaitable: The awaitable.
+            client: The name of the client, for reports.
+            no_effect: Exceptions after which the operation certainly had no effect.
+
+        Returns:
+            The result of *awaitable*. It raises the exceptions of *awaitable*.
+        """
+        number = self.invoke(operation, client=client)
+        try:
+            answer = await awaitable
+        except BaseException as error:
+            self.end("fail" if is_one_of(error, no_effect) else "info", number, error)
+            raise
+        self.ok(number, answer)
+        return answer
+
+    @override
+    def __repr__(self) -> str:
+        pending = sum(operation.end is None for operation in self._operations)
+        return f"<history of {len(self)} operations, {pending} pending>"

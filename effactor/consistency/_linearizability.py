@@ -1,0 +1,255 @@
+"""Check whether a history is linearizable.
+
+It is linearizable if each operation seems to take effect at one moment between its start and its
+end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
+
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.consistency._diagram import diagram, duration
+from effactor.consistency._model import Model, check_hashable
+from effactor.consistency._operations import operations_of
+from effactor.consistency._report import Report, Verdict
+from effactor.consistency._search import DeadEnd, Found, search
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable, Iterable, Sequence
+
+    from effactor.consistency._history import History, RecordedOperation
+    from effactor.consistency._model import Partition
+
+LIMIT: Final = 1_000_000
+
+_SHOWN: Final = 12
+_STATES: Final = 4
+_WIDTH: Final = 60  # of a state or an answer, in characters
+
+
+@final
+@dataclass(frozen=True)
+class Linearizability(Report):
+    """The result of `linearizable`; `str` returns an explanation.
+
+    Attributes:
+        model: Name of the model.
+        parts: The number of parts that were checked separately.
+        order: If ok: the operations in an order that the model allows, part after part.
+        part: Key of the part that violates the model or reached the limit; None without a
+            partition.
+        stuck: The first operation that fits into no allowed order. If unknown: the operation at
+            which the limit was reached.
+        prefix: The operations that ended before `stuck`, in order of start.
+        dead_ends: The possible states at `stuck`, each with an order of operations that leads to
+            it.
+    """
+
+    model: str
+    parts: int
+    order: tuple[RecordedOperation, ...] = ()
+    part: Hashable = None
+    stuck: RecordedOperation | None = None
+    prefix: tuple[RecordedOperation, ...] = ()
+    dead_ends: tuple[DeadEnd, ...] = ()
+    _answers: tuple[str, ...] = field(default=(), repr=False)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<{self._summary()}>"
+
+    def _summary(self) -> str:
+        counted = f"{self.operations} operations"
+        if self.parts > 1:
+            counted += f" in {self.parts} parts"
+        effort = f"{self.configurations} search steps"
+        match self.verdict:
+            case "ok":
+                return f"linearizable as {self.model}: {counted}, {effort}"
+            case "violated":
+                where = "" if self.part is None else f", part {quoted(self.part)}"
+                return f"not linearizable as {self.model}{where}: {counted}, {effort}"
+            case "unknown":
+                return (
+                    f"unknown whether linearizable as {self.model}: {counted}, "
+                    f"limit={self.limit} reached after {effort}"
+                )
+
+    @override
+    def __str__(self) -> str:
+        if self.verdict == "ok" or self.stuck is None:
+            return self._summary()
+        if self.verdict == "unknown":
+            return f"{self._summary()}; the hardest so far: {_called(self.stuck)}"
+        lines = [self._summary(), "", f"no order explains the result of {_called(self.stuck)}"]
+        lines += [f"  {answer}" for answer in self._answers]
+        shown = self._near(self.stuck)
+        hidden = self.operations - len(shown)
+        if hidden:
+            plural = "" if hidden == 1 else "s"
+            lines += ["", f"in order of time ({hidden} other operation{plural} not shown):"]
+        else:
+            lines += ["", "in order of time:"]
+        lines += ["", diagram(shown, {self.stuck.number: "<- not explained"})]
+        return "\n".join(lines)
+
+    def _near(self, stuck: RecordedOperation) -> tuple[RecordedOperation, ...]:
+        """Choose what to draw: what overlaps the operation, then what came last before."""
+        order = max((end.order for end in self.dead_ends), key=len, default=())
+        placed = {operation.number for operation in order}
+        others = [o for o in (*self.prefix, *order) if o.number != stuck.number]
+        unique = {operation.number: operation for operation in others}
+        overlapping = [o for o in unique.values() if _ended(o) > stuck.begin]
+        earlier = [o for o in unique.values() if _ended(o) <= stuck.begin]
+        earlier.sort(key=_ended)
+        # What overlaps and was placed explains the state; the latest explain it best.
+        overlapping.sort(key=lambda o: (o.number in placed, o.begin))
+        chosen = (earlier + overlapping)[-(_SHOWN - 1) :]
+        return tuple(sorted((*chosen, stuck), key=lambda o: o.begin))
+
+
+def linearizable(
+    history: History | Iterable[RecordedOperation],
+    model: Model[Any],
+    *,
+    partition: Partition | None = None,
+    limit: int = LIMIT,
+) -> Linearizability:
+    """Check whether a history is linearizable.
+
+    It is linearizable if the model allows its operations in an order that respects real time: an
+    operation that ended before another one started comes first. An operation with an unknown
+    outcome, or without an end, may take effect at any time after its start, or never. A failed
+    operation has no effect. If the object consists of independent parts, each part is checked
+    separately, which is much faster. The whole history is linearizable if and only if all parts are
+    (Herlihy and Wing's locality; Horn and Kroening's P-compositionality, 2015).
+
+    Args:
+        history: A history, or operations.
+        model: The correct behaviour of the object.
+        partition: A function from an operation to the key of its part. Then the initial state of
+            the model is that of a part. None uses the model's own partition.
+        limit: The maximum number of configurations to explore, for all parts together. Each needs
+            one call of the model, at least a microsecond, and about 100 bytes.
+
+    Returns:
+        A report with the verdict `"ok"`, `"violated"`, or `"unknown"` at the limit.
+
+    Raises:
+        TypeError: If an argument is of a wrong type, or a state or key not hashable.
+        ValueError: If *limit* is below 1, or an operation ends before it begins.
+    """
+    judged = operations_of("linearizable", history)
+    if not isinstance(model, Model):  # pyright: ignore[reportUnnecessaryIsInstance]
+        msg = f"linearizable: model must be a Model, such as models.register(), got {quoted(model)}"
+        raise TypeError(msg)
+    if partition is not None and not callable(partition):
+        msg = f"linearizable: partition must be a function of an operation, got {quoted(partition)}"
+        raise TypeError(msg)
+    _ = count("linearizable", "limit", limit)
+    parts = _parts(judged, partition or model.partition)
+    explored = 0
+    order: list[RecordedOperation] = []
+    undecided: tuple[Hashable, Found] | None = None
+    for key, part in parts:
+        if explored >= limit and explored:
+            # What is left is as unknown as the part that took everything.
+            undecided = undecided or (key, Found("unknown", (), 0))
+            break
+        found = search(part, model, limit - explored)
+        explored += found.configurations
+        if found.verdict == "violated":
+            return _report("violated", judged, explored, limit, model, parts, key, found, part)
+        if found.verdict == "unknown":
+            undecided = undecided or (key, found)
+        order += found.order
+    if undecided is not None:
+        key, found = undecided
+        return _report("unknown", judged, explored, limit, model, parts, key, found, ())
+    return Linearizability("ok", len(judged), explored, limit, model.name, len(parts), tuple(order))
+
+
+def _report(
+    verdict: Verdict,
+    judged: Sequence[RecordedOperation],
+    explored: int,
+    limit: int,
+    model: Model[Any],
+    parts: Sequence[tuple[Hashable, Sequence[RecordedOperation]]],
+    key: Hashable,
+    found: Found,
+    part: Sequence[RecordedOperation],
+) -> Linearizability:
+    stuck = found.stuck
+    prefix: tuple[RecordedOperation, ...] = ()
+    answers: tuple[str, ...] = ()
+    if stuck is not None and verdict == "violated":
+        end = _ended(stuck)
+        prefix = tuple(o for o in part if o.outcome == "ok" and _ended(o) < end)
+        answers = tuple(_answers(model, stuck, found.dead_ends))
+    return Linearizability(
+        verdict,
+        len(judged),
+        explored,
+        limit,
+        model.name,
+        len(parts),
+        part=key,
+        stuck=stuck,
+        prefix=prefix,
+        dead_ends=found.dead_ends,
+        _answers=answers,
+    )
+
+
+def _parts(
+    operations: Sequence[RecordedOperation], partition: Partition | None
+) -> list[tuple[Hashable, list[RecordedOperation]]]:
+    """Divide operations by key, smallest part first: cheap verdicts come before hard ones."""
+    if partition is None:
+        return [(None, list(operations))]
+    parts: dict[Hashable, list[RecordedOperation]] = {}
+    for operation in operations:
+        key = partition(operation.value)
+        check_hashable("linearizable", "the key that partition returns", key)
+        parts.setdefault(key, []).append(operation)
+    return sorted(parts.items(), key=lambda item: len(item[1]))
+
+
+def _answers(
+    model: Model[Any], stuck: RecordedOperation, dead_ends: Sequence[DeadEnd]
+) -> list[str]:
+    """Describe for each state the result that the operation would have."""
+    lines: list[str] = []
+    for end in dead_ends[:_STATES]:
+        allowed = [answer for _, answer in model.outcomes(end.state, stuck.value)]
+        state = quoted(end.state, _WIDTH)
+        if not allowed:
+            would = "the operation is not possible"
+        elif any(answer == stuck.result for answer in allowed):
+            would = "the result is possible, but then a later operation is not"
+        else:
+            would = (
+                f"the result must be {' or '.join(quoted(answer, _WIDTH) for answer in allowed)}"
+            )
+        when = f"after {end.order[-1]}" if end.order else "at the start"
+        lines.append(f"{when}, the state is {state}: {would}")
+    if len(dead_ends) > _STATES:
+        lines.append(f"and {len(dead_ends) - _STATES} states more")
+    return lines
+
+
+def _ended(operation: RecordedOperation) -> float:
+    if operation.outcome != "ok" or operation.end is None:
+        return float("inf")
+    return operation.end
+
+
+def _called(operation: RecordedOperation) -> str:
+    by = f" by {operation.client}" if operation.client else ""
+    return f"{operation}{by}{duration(operation)}"

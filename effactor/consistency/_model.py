@@ -1,0 +1,191 @@
+"""`Model`: the correct behaviour of an object, without concurrency.
+
+It is a sequential specification: an initial state, and a function from a state and an operation to
+the next state and the result. States must be hashable and immutable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from typing import Any, ClassVar, Final, Generic, Self, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+
+S = TypeVar("S", bound=Hashable, default=Any)
+
+Apply = Callable[[S, Any], tuple[S, Any] | None]
+Outcomes = Callable[[S, Any], Iterable[tuple[S, Any]]]
+Partition = Callable[[Any], Hashable]
+ReadOnly = Callable[[Any, Any], bool]
+
+
+@final
+class Model(Generic[S]):
+    """A sequential specification.
+
+    Attributes:
+        name: The name in reports.
+        initial: The state before the first operation.
+        outcomes: A function from a state and an operation to all allowed next states, each with its
+            result. If there are none, the operation cannot take place in that state.
+        partition: A function from an operation to the key of its part, if the object consists of
+            independent parts that all start in `initial`; else None.
+        read_only: A function of an operation and its result. It returns True if the operation never
+            changes the state, which makes the search faster. None if this is unknown.
+    """
+
+    __slots__ = ("initial", "name", "outcomes", "partition", "read_only")
+
+    def __init__(
+        self,
+        initial: S,
+        apply: Apply[S],
+        *,
+        name: str = "",
+        partition: Partition | None = None,
+        read_only: ReadOnly | None = None,
+    ) -> None:
+        """Create a model whose operations have exactly one allowed result.
+
+        Args:
+            initial: The state before the first operation, hashable.
+            apply: Called with a state and an operation; returns the next state and the result, or
+                None if the operation cannot take place in that state.
+            name: The name in reports; empty for the name of *apply*.
+            partition: See the attribute.
+            read_only: See the attribute.
+
+        Raises:
+            TypeError: If *initial* is not hashable, or another argument is not a function.
+        """
+        _check(initial, apply, partition, read_only)
+
+        def outcomes(state: S, operation: Any) -> Iterable[tuple[S, Any]]:
+            outcome = apply(state, operation)
+            return () if outcome is None else (outcome,)
+
+        self.initial: S = initial
+        self.outcomes: Outcomes[S] = outcomes
+        self.name: str = name or getattr(apply, "__name__", "model")
+        self.partition: Partition | None = partition
+        self.read_only: ReadOnly | None = read_only
+
+    @classmethod
+    def of_outcomes(
+        cls,
+        initial: S,
+        outcomes: Outcomes[S],
+        *,
+        name: str = "",
+        partition: Partition | None = None,
+        read_only: ReadOnly | None = None,
+    ) -> Self:
+        """Create a model whose operations may have several allowed results.
+
+        Args:
+            initial: The state before the first operation, hashable.
+            outcomes: Called with a state and an operation; returns all allowed next states, each
+                with its result.
+            name: The name in reports; empty for the name of *outcomes*.
+            partition: See the attribute.
+            read_only: See the attribute.
+
+        Returns:
+            The model.
+
+        Raises:
+            TypeError: If *initial* is not hashable, or another argument is not a function.
+        """
+        _check(initial, outcomes, partition, read_only)
+        model = cls(initial, lambda state, operation: None, name="model")  # noqa: ARG005
+        model.outcomes = outcomes
+        model.name = name or getattr(outcomes, "__name__", "model")
+        model.partition = partition
+        model.read_only = read_only
+        return model
+
+    @override
+    def __repr__(self) -> str:
+        return f"<model {self.name}, initially {quoted(self.initial)}>"
+
+
+class _Anything:
+    """A result that equals every other result, such as the result of a write."""
+
+    __slots__ = ()
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return True
+
+    __hash__: ClassVar[None]  # type: ignore[assignment]  # pyright: ignore[reportIncompatibleMethodOverride]
+
+    @override
+    def __repr__(self) -> str:
+        return "anything"
+
+
+ANYTHING: Final = _Anything()
+"""A result for operations whose result does not matter."""
+
+
+class IfTold:
+    """An optional result: equal to its value and to None.
+
+    For example, some sets return whether they already contained the value, others return None.
+    """
+
+    __slots__ = ("value",)
+
+    def __init__(self, value: object) -> None:
+        """Keep the value."""
+        self.value: object = value
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return other is None or other == self.value
+
+    __hash__: ClassVar[None]  # type: ignore[assignment]  # pyright: ignore[reportIncompatibleMethodOverride]
+
+    @override
+    def __repr__(self) -> str:
+        return quoted(self.value)
+
+
+def _check(initial: object, function: Any, partition: Any, read_only: Any) -> None:
+    check_hashable("Model", "initial", initial)
+    if not callable(function):
+        msg = f"Model: expected a function of a state and an operation, got {quoted(function)}"
+        raise TypeError(msg)
+    if partition is not None and not callable(partition):
+        msg = f"Model: partition must be a function of an operation, got {quoted(partition)}"
+        raise TypeError(msg)
+    if read_only is not None and not callable(read_only):
+        msg = (
+            "Model: read_only must be a function of an operation and a result, got "
+            f"{quoted(read_only)}"
+        )
+        raise TypeError(msg)
+
+
+def check_hashable(where: str, what: str, value: object) -> None:
+    """Check that a value is hashable.
+
+    Args:
+        where: What needs it, for the error.
+        what: Its name there.
+        value: The value.
+
+    Raises:
+        TypeError: If it is not hashable.
+    """
+    try:
+        hash(value)
+    except TypeError:
+        msg = (
+            f"{where}: {what} must be hashable, got {quoted(value)}; "
+            "use a tuple for a list, a frozenset for a set, a frozen dataclass for an object"
+        )
+        raise TypeError(msg) from None

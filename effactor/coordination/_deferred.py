@@ -1,0 +1,143 @@
+"""`Deferred`: a result that one program sets once and other programs wait for.
+
+Concurrent ML calls it an ivar.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar, Generic, Never, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.coordination._deferred_rules import DeferredRules
+from effactor.coordination._handle import Handle
+from effactor.programs._exits import FailedWith, Succeeded
+from effactor.programs._operation import Operation
+from effactor.programs._program import A_co, E_co, Program
+
+A = TypeVar("A")
+E = TypeVar("E", default=Never)
+
+
+@final
+class Deferred(Handle, Generic[A, E]):
+    """A result that one program sets once and other programs wait for.
+
+    Programs and actors can share it. It is incomplete at the start of each system, simulation and
+    dry run.
+    """
+
+    __slots__ = ()
+
+    KIND: ClassVar[str] = "deferred"
+
+    def __init__(self, *, name: str | None = None) -> None:
+        """Create a deferred.
+
+        Args:
+            name: A name for errors and traces.
+
+        Raises:
+            ValueError: If *name* is empty.
+        """
+        super().__init__(name)
+
+    def get(self) -> Program[A, E]:
+        """Wait for the result.
+
+        Returns:
+            A program that returns the result, or fails with the failure.
+        """
+        return DeferredGet(self)
+
+    def succeed(self, value: A) -> Program[bool]:
+        """Set the result.
+
+        Args:
+            value: The result.
+
+        Returns:
+            A program that returns True, or False if the deferred was already complete. Then it does
+            not change.
+        """
+        return DeferredComplete(self, Succeeded(value))
+
+    def fail(self, error: E) -> Program[bool]:
+        """Set a failure.
+
+        Args:
+            error: The failure of all programs that wait for the result.
+
+        Returns:
+            A program that returns True, or False if the deferred was already complete.
+        """
+        return DeferredComplete(self, FailedWith(error))
+
+    def is_done(self) -> Program[bool]:
+        """Return whether the deferred is complete, without waiting.
+
+        Returns:
+            A program that returns True or False.
+        """
+        return DeferredIsDone(self)
+
+    @override
+    def empty_contents(self) -> DeferredRules[Any]:
+        """Create the contents of an incomplete deferred."""
+        return DeferredRules()
+
+    @override
+    def __repr__(self) -> str:
+        return "Deferred()" if self.name is None else f"Deferred(name={self.name!r})"
+
+
+@final
+class DeferredGet(Operation[A_co, E_co]):
+    """Wait until a deferred is completed."""
+
+    __slots__ = ("deferred",)
+
+    def __init__(self, deferred: Deferred[Any, Any]) -> None:
+        """Store the deferred."""
+        self.deferred: Deferred[Any, Any] = deferred
+
+    @override
+    def describe(self) -> str:
+        return f"get {self.deferred.describe()}"
+
+
+@final
+class DeferredComplete(Operation[bool]):
+    """Complete a deferred, unless it is completed."""
+
+    __slots__ = ("deferred", "outcome")
+
+    def __init__(
+        self, deferred: Deferred[Any, Any], outcome: Succeeded[Any] | FailedWith[Any]
+    ) -> None:
+        """Store the fields."""
+        self.deferred: Deferred[Any, Any] = deferred
+        self.outcome: Succeeded[Any] | FailedWith[Any] = outcome
+
+    @override
+    def describe(self) -> str:
+        outcome = self.outcome
+        if isinstance(outcome, Succeeded):
+            return f"complete {self.deferred.describe()} with {quoted(outcome.value)}"
+        return f"fail {self.deferred.describe()} with {quoted(outcome.error)}"
+
+
+@final
+class DeferredIsDone(Operation[bool]):
+    """Return whether a deferred is complete."""
+
+    __slots__ = ("deferred",)
+
+    def __init__(self, deferred: Deferred[Any, Any]) -> None:
+        """Store the deferred."""
+        self.deferred: Deferred[Any, Any] = deferred
+
+    @override
+    def describe(self) -> str:
+        return f"see whether {self.deferred.describe()} is done"

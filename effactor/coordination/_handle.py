@@ -1,0 +1,64 @@
+"""`Handle`: the base class of queues, deferreds and semaphores."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar, Self
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from typing import Never
+
+
+class Handle:
+    """Base class of queues, deferreds and semaphores. Handles are compared by identity.
+
+    Attributes:
+        name: A name for errors and traces, or None.
+    """
+
+    __slots__ = ("__weakref__", "name")
+
+    KIND: ClassVar[str]
+
+    def __init__(self, name: str | None) -> None:
+        """Store the name."""
+        if name is not None and (not isinstance(name, str) or not name):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = f"{type(self).__name__}: name must be a non-empty string, got {quoted(name)}"
+            raise ValueError(msg)
+        self.name: str | None = name
+
+    def empty_contents(self) -> Any:
+        """Create the contents that an interpreter keeps for this handle.
+
+        Returns:
+            An object of the rules that belong to its kind.
+        """
+        raise NotImplementedError
+
+    def describe(self) -> str:
+        """Describe the handle, for texts.
+
+        Returns:
+            Text such as `queue 'jobs'`, or `a queue` if it has no name.
+        """
+        return f"a {self.KIND}" if self.name is None else f"{self.KIND} {self.name!r}"
+
+    def __copy__(self) -> Self:
+        """Return the handle itself, because handles are compared by identity."""
+        return self
+
+    def __deepcopy__(self, memo: object) -> Self:
+        """Return the handle itself, because handles are compared by identity."""
+        return self
+
+    @override
+    def __reduce__(self) -> Never:
+        """Raise TypeError, because the contents belong to one process."""
+        msg = (
+            f"cannot pickle {self.describe()}: its contents belong to the system that runs "
+            "the program; create it inside the program, or share the data through an actor"
+        )
+        raise TypeError(msg)

@@ -1,0 +1,211 @@
+"""`Semaphore`: limits the number of programs that run at the same time.
+
+Dijkstra, "Cooperating sequential processes", 1965.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar, final
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.coordination._handle import Handle
+from effactor.coordination._semaphore_rules import SemaphoreRules
+from effactor.programs._operation import Operation
+from effactor.programs._program import A_co, Always, Composite, E_co, F_co, Program
+from effactor.programs._resources import Bracket
+
+A = TypeVar("A")
+E = TypeVar("E")
+F = TypeVar("F")
+
+
+@final
+class Semaphore(Handle):
+    """A semaphore limits the number of programs that run at the same time.
+
+    It has a number of permits, which programs hold while they run. Programs and actors can share a
+    semaphore. All permits are available at the start of each system, simulation and dry run.
+    Waiting programs are served in order of arrival. A program that waits for more permits while it
+    already holds some can cause a deadlock; acquire all permits in one call.
+
+    Attributes:
+        permits: The number of permits.
+    """
+
+    __slots__ = ("permits",)
+
+    KIND: ClassVar[str] = "semaphore"
+
+    def __init__(self, permits: int, *, name: str | None = None) -> None:
+        """Create a semaphore.
+
+        Args:
+            permits: The number of permits, at least 1.
+            name: What errors and traces call it.
+
+        Raises:
+            TypeError: If *permits* is not a whole number.
+            ValueError: If *permits* is below 1, or *name* is empty.
+        """
+        super().__init__(name)
+        self.permits: int = count("Semaphore", "permits", permits)
+
+    def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
+        """Run a program while holding one permit.
+
+        Args:
+            program: The program.
+
+        Returns:
+            A program that waits for a permit, runs *program* and always releases the permit.
+
+        Raises:
+            TypeError: If *program* is not a program.
+        """
+        return WithPermits(self, 1, structure.a_program("with_permit", "program", program))
+
+    def with_permits(self, permits: int) -> Permits:
+        """Run a program while holding several permits: `with_permits(3)(program)`.
+
+        Args:
+            permits: The number of permits, from 1 to the number that the semaphore has.
+
+        Returns:
+            A function that takes the program.
+
+        Raises:
+            TypeError: If *permits* is not a whole number.
+            ValueError: If *permits* is below 1, or more than the semaphore has.
+        """
+        count("with_permits", "permits", permits)
+        if permits > self.permits:
+            msg = (
+                f"with_permits: permits must be at most {self.permits}, the number that "
+                f"{self.describe()} has, got {quoted(permits)}"
+            )
+            raise ValueError(msg)
+        return Permits(self, permits)
+
+    def available(self) -> Program[int]:
+        """Return the number of available permits.
+
+        Returns:
+            A program that returns the number.
+        """
+        return SemaphoreAvailable(self)
+
+    @override
+    def empty_contents(self) -> SemaphoreRules[Any]:
+        """Create the contents of a semaphore with all its permits."""
+        return SemaphoreRules(self.permits)
+
+    @override
+    def __repr__(self) -> str:
+        name = "" if self.name is None else f", name={self.name!r}"
+        return f"Semaphore({self.permits}{name})"
+
+
+@final
+class Permits(structure.FunctionValue):
+    """The last step of `semaphore.with_permits(n)(program)`."""
+
+    __slots__ = ("permits", "semaphore")
+
+    def __init__(self, semaphore: Semaphore, permits: int) -> None:
+        """Store the fields."""
+        self.semaphore: Semaphore = semaphore
+        self.permits: int = permits
+
+    def __call__(self, program: Program[A, E, F]) -> Program[A, E, F]:
+        """Hold the permits while *program* runs."""
+        program = structure.a_program("with_permits", "program", program)
+        return WithPermits(self.semaphore, self.permits, program)
+
+
+@final
+class WithPermits(Composite[A_co, E_co, F_co]):
+    """Run *source* while holding *permits* of *semaphore*."""
+
+    __slots__ = ("permits", "semaphore", "source")
+
+    def __init__(self, semaphore: Semaphore, permits: int, source: Program[Any, Any, Any]) -> None:
+        """Store the fields."""
+        self.semaphore: Semaphore = semaphore
+        self.permits: int = permits
+        self.source: Program[Any, Any, Any] = source
+
+    @override
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        """Acquire, run, release."""
+        return Bracket(
+            SemaphoreAcquire(self.semaphore, self.permits),
+            Always(self.source),
+            Always(SemaphoreRelease(self.semaphore, self.permits)),
+            interruptible=True,
+        )
+
+
+# Not for users by themselves: only a bracket makes sure that a release follows.
+
+
+@final
+class SemaphoreAcquire(Operation[None]):
+    """Wait for permits."""
+
+    __slots__ = ("permits", "semaphore")
+
+    def __init__(self, semaphore: Semaphore, permits: int) -> None:
+        """Store the fields."""
+        self.semaphore: Semaphore = semaphore
+        self.permits: int = permits
+
+    @override
+    def describe(self) -> str:
+        return f"acquire {counted(self.permits)} of {self.semaphore.describe()}"
+
+
+@final
+class SemaphoreRelease(Operation[None]):
+    """Release permits."""
+
+    __slots__ = ("permits", "semaphore")
+
+    def __init__(self, semaphore: Semaphore, permits: int) -> None:
+        """Store the fields."""
+        self.semaphore: Semaphore = semaphore
+        self.permits: int = permits
+
+    @override
+    def describe(self) -> str:
+        return f"release {counted(self.permits)} of {self.semaphore.describe()}"
+
+
+@final
+class SemaphoreAvailable(Operation[int]):
+    """Return the number of available permits."""
+
+    __slots__ = ("semaphore",)
+
+    def __init__(self, semaphore: Semaphore) -> None:
+        """Store the semaphore."""
+        self.semaphore: Semaphore = semaphore
+
+    @override
+    def describe(self) -> str:
+        return f"count the permits of {self.semaphore.describe()}"
+
+
+def counted(permits: int) -> str:
+    """Return the number of permits as text.
+
+    Args:
+        permits: The number.
+
+    Returns:
+        Text such as `2 permits`.
+    """
+    return "1 permit" if permits == 1 else f"{permits} permits"

@@ -1,0 +1,276 @@
+"""`Faults`: the possible faults of a run, their budget, and planned faults."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterable
+from copy import copy
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from typing_extensions import override
+
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
+from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
+
+if TYPE_CHECKING:
+    from effactor.faults._recoverable import Recoverable
+
+Permission: TypeAlias = "bool | int | Where | Iterable[Where]"
+"""True for any actor, a maximum number of faults, or a list of actors."""
+
+_BY_NAME: Final = frozenset(("external", "buggify"))
+
+
+class Faults:
+    """The possible and planned faults of a simulated run.
+
+    Set each kind of fault to True, to a maximum number, or to a list of targets. Targets are refs
+    or paths; for `external` functions or their names, for `buggify` sites. Other kinds do not
+    happen.
+
+    Args:
+        budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
+        crash: An actor stops without clean-up and does not return.
+        restart: An actor loses its memory and its messages, and starts again with the same ref.
+        pause: An actor does nothing for some time.
+        slow: The messages to an actor arrive after all other messages for some time.
+        drop: A message is lost. An ask then ends with its timeout, or with `AskLost`.
+        duplicate: A message arrives twice.
+        delay: A message, and those behind it, arrive late.
+        reorder: A message arrives after the next message from the same sender.
+        partition: An actor cannot send messages, cannot receive them, or both, for some time. Or
+            two groups cannot reach each other, while others reach both.
+        clock: An actor's clock jumps by *skew*, or runs too slow or too fast by *drift*.
+        mailbox_full: A sender gets `MailboxFull`; with True only from mailboxes that reject.
+        external: A call that `sim.answer` stubs fails or times out. Or it runs, but times out
+            nevertheless.
+        buggify: `effactor.programs.buggify(site)` returns True.
+        recoverable: A function of the `Situation` after a fault. It returns whether the system must
+            survive the fault; other faults do not happen.
+        plan: Planned faults, such as `crash(...)`. They always happen.
+        heal: Actors that work again after the fault phase. The fault phase ends when the function
+            of the scenario ends or is blocked, or after *heal_after*. Then no new faults happen,
+            and goals are checked at the end of the run.
+        heal_after: The maximum duration of the fault phase, in seconds of virtual time.
+        lasting: Duration of pauses, delays, partitions and slowness, in seconds. In time mode
+            `async` they may end at any time.
+        skew: Seconds by which a clock jumps.
+        drift: Fraction by which a clock runs too slow or too fast.
+
+    Raises:
+        TypeError: If an argument is of a wrong type.
+        ValueError: If a value is out of range, or no fault is possible.
+    """
+
+    def __init__(
+        self,
+        budget: int = 1,
+        *,
+        crash: Permission = False,
+        restart: Permission = False,
+        pause: Permission = False,
+        slow: Permission = False,
+        drop: Permission = False,
+        duplicate: Permission = False,
+        delay: Permission = False,
+        reorder: Permission = False,
+        partition: Permission = False,
+        clock: Permission = False,
+        mailbox_full: Permission = False,
+        external: Permission = False,
+        buggify: Permission = False,
+        recoverable: Recoverable | None = None,
+        plan: Fault | Iterable[Fault] = (),
+        heal: Iterable[Where] | None = None,
+        heal_after: float = 100.0,
+        lasting: float = LASTING,
+        skew: float = 60.0,
+        drift: float = 0.5,
+    ) -> None:
+        """Check the arguments."""
+        given = locals()
+        self.budget: int = count("Faults", "budget", budget, 0)
+        self.most: dict[Kind, int | None] = {}
+        self.actors: dict[Kind, frozenset[str] | None] = {}
+        for kind in KINDS:
+            self._permit(kind, given[kind])
+        if recoverable is not None and not callable(recoverable):
+            msg = (
+                "Faults: recoverable must be a function of the Situation, such as "
+                f"minority_of(group), got {quoted(recoverable)}"
+            )
+            raise TypeError(msg)
+        self.recoverable: Recoverable | None = recoverable
+        self.plan: tuple[Fault, ...] = _plan(plan)
+        self.heal: tuple[str, ...] | None = None
+        if heal is not None:
+            if isinstance(heal, str) or not isinstance(heal, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
+                msg = f"Faults: heal must be a list of refs or paths, got {quoted(heal)}"
+                raise TypeError(msg)
+            self.heal = tuple(path_of("Faults: heal", actor) for actor in heal)
+        self.heal_after: float = float(number("Faults", "heal_after", heal_after, above=True))
+        self.lasting: float = float(number("Faults", "lasting", lasting, above=True))
+        self.skew: float = float(number("Faults", "skew", skew, above=True))
+        if isinstance(drift, bool) or not isinstance(drift, int | float) or not 0 < drift < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = (
+                "Faults: drift must be a fraction between 0 and 1, such as 0.5, got "
+                f"{quoted(drift)}"
+            )
+            raise ValueError(msg)
+        self.drift: float = float(drift)
+        if not self.plan and not self.most:
+            msg = "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
+            raise ValueError(msg)
+        if self.most and not self.budget:
+            msg = f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
+            raise ValueError(msg)
+
+    def _permit(self, kind: Kind, permission: Any) -> None:
+        if permission is False:
+            return
+        where = f"Faults: {kind}"
+        self.most[kind] = self.actors[kind] = None
+        if permission is True:
+            return
+        if isinstance(permission, int):
+            if permission < 1:
+                msg = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
+                raise ValueError(msg)
+            self.most[kind] = permission
+            return
+        if isinstance(permission, str | ActorRef) or (callable(permission) and kind in _BY_NAME):
+            permission = (permission,)
+        if not isinstance(permission, Iterable):
+            msg = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
+            raise TypeError(msg)
+        names = frozenset(_name(kind, where, each) for each in permission)  # pyright: ignore[reportUnknownVariableType]
+        if not names:
+            msg = f"{where} must not be an empty list; leave it out, or list the targets"
+            raise ValueError(msg)
+        self.actors[kind] = names
+
+    def permits(self, kind: Kind, target: str) -> bool:
+        """Return whether a kind may hit an actor, function or site.
+
+        Args:
+            kind: The kind.
+            target: A path or name.
+
+        Returns:
+            False also for kinds that do not happen at all.
+        """
+        if kind not in self.most:
+            return False
+        actors = self.actors[kind]
+        return actors is None or target in actors
+
+    def without_choice(self) -> Faults | None:
+        """Leave only the plan, and the end of the faults; None if there is neither."""
+        if not self.plan and self.heal is None:
+            return None
+        rest = copy(self)
+        rest.budget, rest.most, rest.actors = 0, {}, {}
+        return rest
+
+    def in_words(self) -> str:
+        """Describe the number of possible and planned faults.
+
+        Returns:
+            Text such as `at most 2 recoverable faults, 1 planned fault`.
+        """
+        said: list[str] = []
+        if self.most:
+            recoverable = "" if self.recoverable is None else "recoverable "
+            s = "" if self.budget == 1 else "s"
+            said.append(f"at most {self.budget} {recoverable}fault{s}")
+        if self.plan:
+            s = "" if len(self.plan) == 1 else "s"
+            said.append(f"{len(self.plan)} planned fault{s}")
+        if self.heal is not None:
+            said.append("healed in the end")
+        return ", ".join(said)
+
+    def hits(self, kind: str) -> tuple[str, ...]:
+        """List whom alone a kind can happen to, by path or name.
+
+        Args:
+            kind: The kind.
+
+        Returns:
+            The targets in order; empty if all are possible.
+        """
+        planned = {fault.target for fault in self.plan if fault.kind == kind}
+        by_name = {str(each): actors for each, actors in self.actors.items()}
+        permitted = by_name.get(kind, frozenset())
+        if permitted is None or (kind == "partition" and planned):
+            return ()
+        return tuple(sorted(permitted | planned))
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return vars(self) == vars(other) if isinstance(other, Faults) else NotImplemented
+
+    @override
+    def __hash__(self) -> int:
+        return hash((self.budget, frozenset(self.most.items()), self.plan, self.heal))
+
+    @override
+    def __repr__(self) -> str:
+        said = [f"budget={self.budget}"]
+        for kind, most in self.most.items():
+            actors = self.actors[kind]
+            value = most if actors is None else tuple(sorted(actors))
+            said.append(f"{kind}={True if value is None else value!r}")
+        if self.recoverable is not None:
+            said.append(
+                f"recoverable={getattr(self.recoverable, '__qualname__', self.recoverable)}"
+            )
+        said += [f"plan={self.plan!r}"] if self.plan else []
+        said += [f"heal={self.heal!r}"] if self.heal is not None else []
+        usual = inspect.signature(Faults).parameters
+        for name in ("heal_after", "lasting", "skew", "drift"):
+            value = getattr(self, name)
+            said += [f"{name}={value!r}"] if value != usual[name].default else []
+        return f"Faults({', '.join(said)})"
+
+
+def _name(kind: Kind, where: str, each: Any) -> str:
+    if kind not in _BY_NAME:
+        return path_of(where, each)
+    name = getattr(each, "__qualname__", each)
+    if not isinstance(name, str) or not name:
+        what = "functions or their names" if kind == "external" else "names of sites"
+        msg = f"{where} must list {what}, got {quoted(each)}"
+        raise TypeError(msg)
+    return name
+
+
+def _plan(plan: Any) -> tuple[Fault, ...]:
+    if isinstance(plan, Fault):
+        plan = (plan,)
+    faults = tuple(plan)
+    for fault in faults:
+        if not isinstance(fault, Fault):
+            msg = (
+                "Faults: plan must be a list of faults, as in plan=(crash('/payment', "
+                f"before_event=3),), got {quoted(fault)}"
+            )
+            raise TypeError(msg)
+    return faults
+
+
+def check_faults(where: str, faults: object) -> None:
+    """Check the argument `faults`.
+
+    Args:
+        where: The function that received it, for the error.
+        faults: What was given.
+
+    Raises:
+        TypeError: If it is neither None nor `Faults`.
+    """
+    if faults is not None and not isinstance(faults, Faults):
+        msg = f"{where}: faults must be Faults(...), as in Faults(crash=True), got {quoted(faults)}"
+        raise TypeError(msg)

@@ -1,0 +1,98 @@
+"""Go through a flow: the chain of its steps, and the flows inside each step.
+
+All that writes, checks or draws flows does it by these functions. Places are named as in
+written flows: `flow[2].guard[1]` is the second step of the flow in a `guard`.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from effactor.flow._arguments import is_flow
+from effactor.flow._step_table import fields_of
+
+
+def before(node: Any) -> Any:
+    """Return the flow that a step goes on from.
+
+    Args:
+        node: Any flow.
+
+    Returns:
+        That flow; None for a beginning.
+    """
+    for field in ("source", "first", "left"):
+        found = getattr(node, field, None)
+        if found is not None:
+            return found
+    return None
+
+
+def chain_of(flow: Any) -> list[Any]:
+    """List the nodes of a flow from its beginning to its last step.
+
+    Args:
+        flow: Any flow.
+
+    Returns:
+        The nodes; what stands beside the chain is in their other fields.
+    """
+    chain = [flow]
+    while (source := before(chain[-1])) is not None:
+        chain.append(source)
+    chain.reverse()
+    return chain
+
+
+def inside(node: Any) -> list[tuple[str, Any]]:
+    """List the flows inside one node, except the one that it goes on from.
+
+    Args:
+        node: The node.
+
+    Returns:
+        Each with its place in the written form.
+    """
+    found: list[tuple[str, Any]] = []
+    for _, kind, value, place in fields_of(node):
+        if kind == "flow":
+            found.append((place, value))
+        elif kind == "flows":
+            found += [(f"{place}[{n}]", flow) for n, flow in enumerate(value)]
+        elif kind == "cases":
+            found += [(f"{place}.{case.__name__}", flow) for case, flow in value]
+        elif kind == "next" and is_flow(value):
+            # One step alone is written in its place.
+            found.append(("" if before(value) is None else place, value))
+    return found
+
+
+def place_of(place: str, chain: list[Any], index: int) -> str:
+    """Say where a step of a chain is.
+
+    Args:
+        place: Where the chain is.
+        chain: The chain.
+        index: Number of the step.
+
+    Returns:
+        The place; a step that is alone has that of its chain.
+    """
+    return place if len(chain) == 1 else f"{place}[{index}]"
+
+
+def as_read(problem: str) -> list[tuple[bool, int, str]]:
+    """Return the key by which problems are sorted in the order of their places.
+
+    Args:
+        problem: A text that begins with a place.
+
+    Returns:
+        Its parts; numbers count as such.
+    """
+    place = problem.partition(":")[0]
+    return [
+        (part.isdigit(), int(part) if part.isdigit() else 0, part)
+        for part in re.split(r"[.\[\]]+", place)
+    ]

@@ -1,0 +1,409 @@
+"""`Flow`: a workflow of several agents, as a value.
+
+A flow takes an input and returns an output. Like a program, it does nothing by itself. `to_program`
+converts it to a program, which runs in every interpreter. Flows compose as arrows do (Hughes,
+"Generalising monads to arrows", 2000), so they can be checked, drawn and saved before they run.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Generic, overload
+
+from typing_extensions import TypeVar
+
+import effactor.programs._structure as structure
+from effactor._arguments import count, number
+from effactor.programs._retries import checked_schedule
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from effactor.flow._checking import Problem
+    from effactor.flow._serialization.names import Names
+    from effactor.programs._program import Program
+    from effactor.schedules._schedule import Schedule
+
+I2 = TypeVar("I2")
+O2 = TypeVar("O2")
+O3 = TypeVar("O3")
+I_contra = TypeVar("I_contra", contravariant=True)
+O_co = TypeVar("O_co", covariant=True)
+
+
+class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
+    """A workflow of agents that takes an input of type `I` and returns an output of type `O`.
+
+    Flows can be compared, hashed and pickled, and one flow can run many times. Functions in a flow
+    may be `def`, `async def` or return a program. Their exceptions are failures of the flow.
+    """
+
+    __slots__ = ()
+
+    if not TYPE_CHECKING:  # to type checkers it would permit what it refuses
+
+        def __setattr__(self, name: str, value: object) -> None:
+            """Set each field only once, because flows are immutable."""
+            if hasattr(self, name):
+                raise AttributeError(_frozen(self, name))
+            object.__setattr__(self, name, value)
+
+        def __delattr__(self, name: str) -> None:
+            """Raise an error, because flows are immutable."""
+            raise AttributeError(_frozen(self, name))
+
+    @overload
+    def map(self, function: Callable[[O_co], Awaitable[O2]]) -> Flow[I_contra, O2]: ...
+    @overload
+    def map(self, function: Callable[[O_co], O2]) -> Flow[I_contra, O2]: ...
+    def map(self, function: Callable[[Any], Any]) -> Flow[Any, Any]:
+        """Apply a function to the output.
+
+        Args:
+            function: Takes the output; returns the new output.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *function* cannot be called.
+        """
+        return nodes.Map(self, arguments.a_function("map", "function", function, "the new output"))
+
+    def flat_map(
+        self,
+        next: Flow[O_co, O2]  # noqa: A002 - as it is written in YAML
+        | Callable[[O_co], Flow[O_co, O2] | Awaitable[Flow[O_co, O2]]],
+    ) -> Flow[I_contra, O2]:
+        """Continue with another flow, whose input is the output of this flow.
+
+        Args:
+            next: The flow; or a function that takes the output and returns the flow.
+
+        Returns:
+            A flow that returns the output of the second flow.
+
+        Raises:
+            TypeError: If *next* has a wrong type.
+        """
+        if isinstance(next, type) or not callable(next):
+            arguments.a_flow("flat_map", "next", next)
+        return nodes.FlatMap(self, next)
+
+    # Two flows that take a text take a text or a pair of texts. The second overload is for a left
+    # one that takes more than the right, such as a zip. To pyright the first seems to cover all
+    # flows, because it puts Any for the class's own parameters.
+    @overload
+    def zip(
+        self, other: Flow[I_contra, O2]
+    ) -> Flow[I_contra | tuple[I_contra, I_contra], tuple[O_co, O2]]: ...
+    @overload
+    def zip(
+        self: Flow[I2 | tuple[I2, I2], O3], other: Flow[I2, O2]
+    ) -> Flow[I2 | tuple[I_contra, I2], tuple[O3, O2]]: ...
+    @overload
+    def zip(  # pyright: ignore[reportOverlappingOverload]
+        self, other: Flow[I2, O2]
+    ) -> Flow[tuple[I_contra, I2], tuple[O_co, O2]]: ...
+    def zip(self, other: Flow[Any, Any]) -> Flow[Any, Any]:
+        """Run this flow and another flow concurrently.
+
+        Args:
+            other: The other flow.
+
+        Returns:
+            A flow that returns the pair of their outputs. If the input is a pair, each flow gets
+            one element; any other input goes to both. (`broadcast` always gives the whole input to
+            both.) The first failure interrupts the other flow at once.
+
+        Raises:
+            TypeError: If *other* is not a flow.
+        """
+        return nodes.Zip(self, arguments.a_flow("zip", "other", other))
+
+    def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
+        """Continue with a flow that depends on the type of the output.
+
+        Args:
+            mapping: A flow for each type. The first type that matches the output is used, so write
+                subclasses first.
+
+        Returns:
+            A flow that fails with `NoBranch` if the output has none of the types.
+
+        Raises:
+            TypeError: If *mapping* is not a mapping of types to flows.
+            ValueError: If it is empty.
+        """
+        return nodes.Branch(self, arguments.cases(mapping))
+
+    def branch_on(
+        self,
+        predicate: Callable[[O_co], bool | Awaitable[bool]],
+        then: Flow[O_co, O2],
+        otherwise: Flow[O_co, O3],
+    ) -> Flow[I_contra, O2 | O3]:
+        """Continue with one of two flows, depending on a predicate.
+
+        Args:
+            predicate: Takes the output; returns whether *then* runs next.
+            then: Runs if it is true.
+            otherwise: Runs if it is false.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *predicate* cannot be called, or another argument is not a flow.
+        """
+        return nodes.BranchOn(
+            self,
+            arguments.a_function("branch_on", "predicate", predicate, "true or false"),
+            arguments.a_flow("branch_on", "then", then),
+            arguments.a_flow("branch_on", "otherwise", otherwise),
+        )
+
+    @overload
+    def recover(
+        self, handler: Callable[[Exception], Awaitable[O2]]
+    ) -> Flow[I_contra, O_co | O2]: ...
+    @overload
+    def recover(self, handler: Callable[[Exception], O2]) -> Flow[I_contra, O_co | O2]: ...
+    def recover(self, handler: Callable[[Exception], Any]) -> Flow[Any, Any]:
+        """Return another output if this flow fails.
+
+        Args:
+            handler: Takes the exception and returns an output.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *handler* cannot be called.
+        """
+        return nodes.Recover(
+            self, arguments.a_function("recover", "handler", handler, "another output")
+        )
+
+    def recover_with(self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
+        """Run another flow if this one fails.
+
+        Args:
+            handler: Takes the exception.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *handler* is not a flow.
+        """
+        return nodes.RecoverWith(self, arguments.a_flow("recover_with", "handler", handler))
+
+    def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
+        """Run another flow with the same input if this one fails.
+
+        Args:
+            fallback: Takes the input that this flow had.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *fallback* is not a flow.
+        """
+        return nodes.FallbackTo(self, arguments.a_flow("fallback_to", "fallback", fallback))
+
+    def divert_to(
+        self, side: Flow[O_co, Any], when: Callable[[O_co], bool | Awaitable[bool]]
+    ) -> Flow[I_contra, O_co]:
+        """Also pass some outputs to another flow, which runs in the background.
+
+        Args:
+            side: Takes the output. Its own output is ignored, and its failure is logged. The whole
+                flow waits for its end.
+            when: Takes the output; returns whether *side* gets it.
+
+        Returns:
+            A flow with the same output.
+
+        Raises:
+            TypeError: If *side* is not a flow, or *when* cannot be called.
+        """
+        return nodes.DivertTo(
+            self,
+            arguments.a_flow("divert_to", "side", side),
+            arguments.a_function("divert_to", "when", when, "true or false"),
+        )
+
+    def notify(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
+        """Also pass the output to another flow, which runs in the background.
+
+        Args:
+            side: Takes the output. Its own output is ignored, and its failure is logged. The whole
+                flow waits for its end.
+
+        Returns:
+            A flow with the same output.
+
+        Raises:
+            TypeError: If *side* is not a flow.
+        """
+        return nodes.Notify(self, arguments.a_flow("notify", "side", side))
+
+    def tap(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
+        """Run another flow with the output, then continue with the same output.
+
+        Args:
+            side: Takes the output. Its own output is ignored. If it fails, the whole flow fails.
+
+        Returns:
+            A flow with the same output.
+
+        Raises:
+            TypeError: If *side* is not a flow.
+        """
+        return nodes.Tap(self, arguments.a_flow("tap", "side", side))
+
+    def guard(self, check: Flow[O_co, bool]) -> Flow[I_contra, O_co]:
+        """Check the output with another flow, and fail if the check returns False.
+
+        Args:
+            check: Takes the output; returns True or False.
+
+        Returns:
+            A flow with the same output, or one that fails with `GuardFailed`.
+
+        Raises:
+            TypeError: If *check* is not a flow.
+        """
+        return nodes.Guard(self, arguments.a_flow("guard", "check", check))
+
+    def filter(self, predicate: Callable[[O_co], bool | Awaitable[bool]]) -> Flow[I_contra, O_co]:
+        """Check the output with a function, and fail if the function returns false.
+
+        Args:
+            predicate: Takes the output; returns true or false.
+
+        Returns:
+            A flow with the same output, or one that fails with `FilterFailed`.
+
+        Raises:
+            TypeError: If *predicate* cannot be called.
+        """
+        return nodes.Filter(
+            self, arguments.a_function("filter", "predicate", predicate, "true or false")
+        )
+
+    def and_then(self, callback: Callable[[O_co], object]) -> Flow[I_contra, O_co]:
+        """Call a function with the output, and keep the output.
+
+        Args:
+            callback: Takes the output. Its result is ignored. Its exceptions are failures.
+
+        Returns:
+            A flow with the same output.
+
+        Raises:
+            TypeError: If *callback* cannot be called.
+        """
+        return nodes.AndThen(
+            self, arguments.a_function("and_then", "callback", callback, "nothing")
+        )
+
+    def timeout(self, seconds: float) -> Flow[I_contra, O_co]:
+        """Interrupt this flow after a time limit.
+
+        Args:
+            seconds: The time limit, at least 0.
+
+        Returns:
+            A flow that, after *seconds*, interrupts this one at once and fails with `Timeout`.
+
+        Raises:
+            TypeError: If *seconds* is not a number.
+            ValueError: If it is negative or not finite.
+        """
+        return nodes.Timeout(self, number("timeout", "seconds", seconds))
+
+    def retry(self, schedule: Schedule[Exception] | int) -> Flow[I_contra, O_co]:
+        """Run this flow again with the same input after a failure.
+
+        Args:
+            schedule: A schedule, such as `exponential(0.1) & recurs(3)`, or the maximum number of
+                retries without a delay.
+
+        Returns:
+            A flow that returns the first successful output, or fails with the last failure.
+
+        Raises:
+            TypeError: If *schedule* has a wrong type.
+            ValueError: If it is a negative number.
+        """
+        return nodes.Retry(self, checked_schedule("retry", schedule))
+
+    def concurrency(self, limit: int) -> Flow[I_contra, O_co]:
+        """Limit the number of agents of this flow that run at the same time.
+
+        Args:
+            limit: The maximum number, at least 1. Other agents wait, in order.
+
+        Returns:
+            The new flow.
+
+        Raises:
+            TypeError: If *limit* is not a whole number.
+            ValueError: If it is less than 1.
+        """
+        return nodes.Concurrency(self, count("concurrency", "limit", limit))
+
+    def to_program(self, input: I_contra) -> Program[O_co, Exception]:  # noqa: A002 - the word of agents
+        """Convert this flow to a program.
+
+        Args:
+            input: The flow's input.
+
+        Returns:
+            A program that returns the output, or fails.
+        """
+        return semantics.program_of(self, input)
+
+    # ------------------------------------------------------------ seen and written
+
+    def problems(self) -> tuple[Problem, ...]:
+        """Find type errors; see `effactor.flow.check`."""
+        from effactor.flow._checking import check
+
+        return check(self)
+
+    def to_dict(self, registry: Names | None = None) -> dict[str, Any]:
+        """Write this flow as a dictionary; see `effactor.flow.to_dict`."""
+        from effactor.flow._serialization.writing import to_dict
+
+        return to_dict(self, registry)
+
+    def to_json(self, registry: Names | None = None) -> str:
+        """Write this flow as JSON; see `effactor.flow.to_json`."""
+        from effactor.flow._serialization.json_yaml import to_json
+
+        return to_json(self, registry)
+
+    def to_yaml(self, registry: Names | None = None) -> str:
+        """Write this flow as YAML; see `effactor.flow.to_yaml`."""
+        from effactor.flow._serialization.json_yaml import to_yaml
+
+        return to_yaml(self, registry)
+
+    def to_mermaid(self) -> str:
+        """Draw this flow as a Mermaid flowchart; see `effactor.flow.to_mermaid`."""
+        from effactor.flow._mermaid import to_mermaid
+
+        return to_mermaid(self)
+
+
+# At the end, because these modules need `Flow`.
+import effactor.flow._arguments as arguments  # noqa: E402
+import effactor.flow._nodes as nodes  # noqa: E402
+import effactor.flow._semantics as semantics  # noqa: E402
+
+
+def _frozen(flow: object, name: str) -> str:
+    return f"cannot change {name} of a {type(flow).__name__}: flows are immutable; create a new one"

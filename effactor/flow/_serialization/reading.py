@@ -1,0 +1,399 @@
+"""Read a flow from a dictionary, and report all problems with their places.
+
+Reading builds the flow by the functions and methods that a program would call, so each argument is
+checked as there. Nothing is imported or evaluated: names mean what the registry holds.
+"""
+
+from __future__ import annotations
+
+import difflib
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from effactor._quoting import one_line, quoted
+from effactor.errors import BadFlow
+from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
+from effactor.flow._concurrency import broadcast, first_success, race, zip_all
+from effactor.flow._loops import loop, loop_with_state
+from effactor.flow._quorum import at_least
+from effactor.flow._serialization.data import is_data, is_list, is_mapping
+from effactor.flow._serialization.endless import MOST_REPEATED, endless
+from effactor.flow._serialization.names import registry_of
+from effactor.flow._serialization.schedules import read
+from effactor.flow._serialization.writing import FORMAT
+from effactor.flow._sources import agent, pure
+from effactor.flow._step_table import OPTIONAL, STEPS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+
+    from effactor.flow._flow import Flow
+    from effactor.flow._serialization.names import Names, Registry
+    from effactor.flow._step_table import Kind
+
+Way: TypeAlias = tuple[object, ...]
+"""The keys and indices that lead to a place in a document."""
+
+_CREATE: Final[dict[str, Callable[..., Any]]] = {
+    create.__name__: create
+    for create in (pure, zip_all, broadcast, race, first_success, at_least, loop, loop_with_state)
+}
+_STEP_NAMES: Final = ("agent", "flow", *STEPS)
+
+TOO_DEEP: Final = 'nested too deep; name inner flows under "flows"'
+
+MOST_PROBLEMS: Final = 100
+"""The maximum number of reported problems. Reading ends after it, because suggestions take time."""
+
+_KEY: Final = 60
+_SAID: Final = 400
+"""Characters that an error shows of a key in a place, and of what is wrong there."""
+
+
+def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
+    """Create a flow from a dictionary.
+
+    Args:
+        data: The result of `to_dict`, or the content of a JSON or YAML text.
+        registry: The agents, functions and types that the flow may use: a `Registry`, a mapping of
+            names to objects, or a module.
+
+    Returns:
+        The flow.
+
+    Raises:
+        BadFlow: If it is not a valid flow. The error lists the problems with their places.
+        TypeError: If *registry* has a wrong type.
+    """
+    reading = Reading(registry_of("from_dict", registry))
+    found = endless(data, _mappings_and_lists, lambda _: 1)
+    if found is None:
+        return reading.document(data)
+    if found.is_in_itself:
+        raise BadFlow(("it contains itself",))
+    msg = (
+        f"more than {MOST_REPEATED:,} of its mappings and lists are repeats; name the flow under "
+        '"flows", and write {"flow": name}'
+    )
+    raise BadFlow((msg,))
+
+
+def written_place(way: Way) -> str:
+    """Write the way to a place in a document.
+
+    Args:
+        way: Keys and indices.
+
+    Returns:
+        Text such as `flow[2].map`.
+    """
+    text = "".join(
+        f".{one_line(each, _KEY)}" if isinstance(each, str) else f"[{quoted(each, _KEY)}]"
+        for each in way
+    )
+    return text.removeprefix(".") or "the document"
+
+
+class Reading:
+    """One document that is being read.
+
+    Attributes:
+        ways: The ways to the steps that flows were made of, by the flows' ids.
+        place: Says where a problem is.
+    """
+
+    def __init__(self, names: Registry) -> None:
+        """Begin; *names* are the objects that it may name."""
+        self.ways: dict[int, Way] = {}
+        self.place: Callable[[Way], str] = written_place
+        self._names = names
+        self._problems: list[str] = []
+        self._last_wrong: Way | None = None
+        self._parts: dict[str, Flow[Any, Any]] = {}
+
+    def document(self, data: Any) -> Flow[Any, Any]:
+        """Read the whole.
+
+        Raises:
+            BadFlow: If anything is wrong.
+        """
+        found = self._document(data)
+        if self._problems:
+            raise BadFlow(tuple(self._problems))
+        return found
+
+    def _document(self, data: Any) -> Flow[Any, Any]:
+        if not is_mapping(data) or "flow" not in data:
+            self._wrong((), 'expected a mapping with the key "flow"')
+            return _NOTHING
+        document = data
+        self._known(document, ("format", "flow", "flows"), ())
+        form = document.get("format", FORMAT)
+        if form != FORMAT:
+            self._wrong(("format",), f"unknown format {quoted(form)}; expected {FORMAT!r}")
+        parts: Any = document.get("flows", {})
+        if not is_mapping(parts):
+            self._wrong(("flows",), f"a mapping of names to flows, got {quoted(parts)}")
+            parts = {}
+        try:
+            for name in self._in_order(parts):
+                self._parts[name] = self.flow(parts[name], ("flows", name))
+            return self.flow(document["flow"], ("flow",))
+        except RecursionError:
+            self._wrong(("flow",), TOO_DEEP)
+            return _NOTHING
+
+    def _in_order(self, parts: dict[str, Any]) -> Iterator[str]:
+        """Yield the parts, each after those that it refers to."""
+        over: set[str] = set()
+        for first, form in parts.items():
+            line = {first: _references(form)}  # each is referred to by the one before
+            while line and first not in over:
+                name, rest = next(reversed(line.items()))
+                following = next((n for n in rest if n in parts and n not in over), None)
+                if following is None:
+                    over.add(name)
+                    del line[name]
+                    yield name
+                elif following in line:
+                    way = [*line, following]
+                    circle = one_line(" -> ".join(way[way.index(following) :]), _SAID)
+                    self._wrong(("flows", name), f"it contains itself: {circle}")
+                    over.add(following)
+                    self._parts[following] = _NOTHING
+                else:
+                    line[following] = _references(parts[following])
+
+    # ------------------------------------------------------------ flows
+
+    def flow(self, form: Any, way: Way) -> Flow[Any, Any]:
+        """Read a flow: one step, or a list of them."""
+        if not is_list(form):
+            return self._step(None, form, way)
+        steps = form
+        if not steps:
+            self._wrong(way, "a flow has at least one step")
+            return _NOTHING
+        current: Flow[Any, Any] | None = None
+        for index, step in enumerate(steps):
+            current = self._step(current, step, (*way, index))
+        assert current is not None
+        return current
+
+    def _step(self, current: Flow[Any, Any] | None, step: Any, way: Way) -> Flow[Any, Any]:
+        made = self._with_step(current, step, way)
+        self.ways.setdefault(id(made), way)
+        return made
+
+    def _with_step(self, current: Flow[Any, Any] | None, step: Any, way: Way) -> Flow[Any, Any]:
+        if isinstance(step, str):
+            step = {"agent": step}
+        if not is_mapping(step) or not step:
+            self._wrong(way, f"a step is a name or a mapping with one key, got {quoted(step)}")
+            return current or _NOTHING
+        fields = step
+        name = next(iter(fields))
+        if set(fields) != {"agent", "timeout"} and len(fields) > 1:
+            keys = quoted([*fields])
+            self._wrong(way, f"a step has one key, got {keys}; write a separate step for each")
+        if "agent" in fields:
+            inner = (*way, "agent") if len(fields) > 1 else way
+            beginning = self._agent(fields["agent"], fields.get("timeout"), inner)
+        elif name == "flow":
+            beginning = self._part(fields[name], (*way, name))
+        elif name not in STEPS:
+            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, _STEP_NAMES)}")
+            return current or _NOTHING
+        elif name in _CREATE:
+            beginning = self._call(_CREATE[name], name, fields[name], (*way, name))
+        else:
+            if current is None:
+                self._wrong(way, f"{name!r} needs a step before it")
+                current = _NOTHING
+            return self._call(getattr(current, name), name, fields[name], (*way, name))
+        self.ways.setdefault(id(beginning), way)
+        return beginning if current is None else current.flat_map(beginning)
+
+    def _part(self, name: Any, way: Way) -> Flow[Any, Any]:
+        part = self._parts.get(name) if isinstance(name, str) else None
+        if part is None:
+            self._wrong(way, f'"flows" has no flow with the name {quoted(name)}')
+        return part or _NOTHING
+
+    def _agent(self, name: Any, timeout: Any, way: Way) -> Flow[Any, Any]:
+        found = self._object(name, way)
+        if is_flow(found):
+            return found if timeout is None else self._made(way, found.timeout, timeout)
+        if callable(found) and not isinstance(found, type) and lacks(found) is not None:
+            what = f"write {{map: {name}}} after another step, or else {{pure: {name}}}"
+            self._wrong(way, f"{name!r} is a function and does not return an agent; {what}")
+            return _NOTHING
+        return self._made(way, agent, found, timeout=timeout)
+
+    def _call(self, make: Callable[..., Any], name: str, value: Any, way: Way) -> Flow[Any, Any]:
+        """Read the fields of a step, and call *make* with them."""
+        kinds = STEPS[name].fields
+        several = len(kinds) > 1
+        needed = tuple(field for field in kinds if field not in OPTIONAL)
+        given = self._fields(value, needed, tuple(kinds), way) if several else {needed[0]: value}
+        arguments: list[Any] = []
+        more: dict[str, Any] = {}
+        for field, kind in kinds.items():
+            inner = (*way, field) if several else way
+            if field in needed:
+                found = self._value(kind, given.get(field), inner)
+                arguments += found if kind == "flows" else [found]
+            elif field in given:
+                more[field] = self._value(kind, given[field], inner)
+        return self._made(way, make, *arguments, **more)
+
+    # ------------------------------------------------------------ what is in them
+
+    def _value(self, kind: Kind, value: Any, way: Way) -> Any:
+        match kind:
+            case "next" if is_mapping(value) and "function" in value:
+                self._known(value, ("function",), way)
+                return self._function(value["function"], way)
+            case "flow" | "next":
+                return self.flow(value, way)
+            case "flows":
+                return self._flows(value, way)
+            case "function":
+                return self._function(value, way)
+            case "cases":
+                return self._cases(value, way)
+            case "schedule":
+                return self._schedule(value, way)
+            case "state":
+                return self._state(value, way)
+            case "count" | "seconds":
+                return value
+
+    def _cases(self, value: Any, way: Way) -> dict[Any, Flow[Any, Any]]:
+        if not is_mapping(value):
+            self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
+            return {}
+        return {self._object(t, way): self.flow(form, (*way, t)) for t, form in value.items()}
+
+    def _flows(self, value: Any, way: Way) -> list[Flow[Any, Any]]:
+        if not is_list(value):
+            self._wrong(way, f"a list of flows, got {quoted(value)}")
+            return [_NOTHING]
+        forms = value
+        return [self.flow(form, (*way, index)) for index, form in enumerate(forms)]
+
+    def _object(self, name: Any, way: Way) -> Any:
+        if not isinstance(name, str):
+            self._wrong(way, f"a name, got {quoted(name)}")
+            return None
+        try:
+            return self._names[name]
+        except KeyError:
+            self._wrong(way, self._names.why_not(name))
+            return None
+
+    def _function(self, name: Any, way: Way) -> Any:
+        found = self._object(name, way)
+        if is_agent(found) or is_flow(found):
+            instead = INSTEAD.get(str(way[-1]))
+            what = f"write {{{instead}: {name}}}" if instead else "name a function"
+            self._wrong(way, f"{name!r} is an agent, not a function; {what}")
+        return found
+
+    def _state(self, value: Any, way: Way) -> Any:
+        if is_mapping(value):
+            state = value
+            if set(state) == {"function"}:
+                return self._function(state["function"], way)
+            if set(state) == {"value"}:
+                value = state["value"]
+            else:
+                self._wrong(way, 'a mapping is written as {"value": {...}}')
+        if not is_data(value):
+            what = (
+                "put a text in quotes, or use a function that returns the value, {function: name}"
+            )
+            self._wrong(way, f"{quoted(value)} cannot be written as JSON; {what}")
+        return value
+
+    def _schedule(self, value: Any, way: Way) -> Any:
+        if not isinstance(value, str):
+            return value
+        try:
+            return read(value)
+        except (TypeError, ValueError) as error:
+            self._wrong(way, one_line(str(error), _SAID))
+            return 0
+
+    def _fields(
+        self, value: Any, needed: tuple[str, ...], known: tuple[str, ...], way: Way
+    ) -> dict[str, Any]:
+        if not is_mapping(value):
+            self._wrong(way, f"a mapping with {' and '.join(needed)}, got {quoted(value)}")
+            return {}
+        fields = value
+        self._known(fields, known, way)
+        for name in needed:
+            if name not in fields:
+                self._wrong(way, f"{name!r} is missing")
+        return fields
+
+    def _known(self, fields: dict[str, Any], known: tuple[str, ...], way: Way) -> None:
+        for name in fields:
+            if name not in known:
+                self._wrong((*way, name), f"is not allowed here{_meant(name, known)}")
+
+    def _made(
+        self, way: Way, make: Callable[..., Any], *arguments: Any, **more: Any
+    ) -> Flow[Any, Any]:
+        """Call what a program would call, and keep what it says against the arguments."""
+        # What is inside has been read just now, so the last problem tells whether it is wrong.
+        if self._last_wrong is not None and self._last_wrong[: len(way)] == way:
+            return _NOTHING
+        try:
+            made: Flow[Any, Any] = make(*arguments, **more)
+        except (TypeError, ValueError) as error:
+            said = str(error).removeprefix(f"{way[-1]}: " if way else "")  # the place names it
+            self._wrong(way, one_line(said, _SAID))
+            return _NOTHING
+        return made
+
+    def _wrong(self, way: Way, what: str) -> None:
+        self._last_wrong = way
+        self._problems.append(f"{self.place(way)}: {what}")
+        if len(self._problems) == MOST_PROBLEMS:
+            raise BadFlow((*self._problems, "there may be more problems: reading stopped here"))
+
+
+def _mappings_and_lists(form: Any) -> list[Any]:
+    """List those in a mapping or a list."""
+    values = form.values() if is_mapping(form) else form if is_list(form) else []
+    return [each for each in values if is_mapping(each) or is_list(each)]
+
+
+def _references(form: Any) -> Iterator[str]:
+    """Yield the names of the parts that a form refers to."""
+    work = [form]
+    while work:
+        each = work.pop()
+        if is_mapping(each):
+            fields = each
+            name = fields.get("flow")
+            if len(fields) == 1 and isinstance(name, str):
+                yield name
+            else:
+                work += fields.values()
+        elif is_list(each):
+            work += each
+
+
+def _meant(name: object, known: tuple[str, ...]) -> str:
+    nearest = difflib.get_close_matches(name, known, 2, 0.5) if isinstance(name, str) else []
+    return f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
+
+
+def _same(value: Any) -> Any:
+    return value
+
+
+_NOTHING: Final[Flow[Any, Any]] = pure(_same)
+"""Stands where a flow is wrong, so that reading can go on."""

@@ -1,0 +1,169 @@
+"""Write a flow as a dictionary: a list of steps, with the flows inside it in their places.
+
+A chain of steps is flat however long it is. Flows that would stand too deep inside others become
+parts with names of their own, so that no document is nested without a bound.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+import effactor.flow._nodes as nodes
+from effactor._quoting import quoted
+from effactor.errors import BadFlow
+from effactor.flow._arguments import a_flow
+from effactor.flow._chains import as_read, chain_of, inside, place_of
+from effactor.flow._flow import Flow
+from effactor.flow._serialization.data import is_data, is_mapping
+from effactor.flow._serialization.names import qualified, registry_of
+from effactor.flow._serialization.schedules import written
+from effactor.flow._step_table import STEP_NAMES, fields_of
+
+if TYPE_CHECKING:
+    from effactor.flow._serialization.names import Names, Registry
+    from effactor.flow._step_table import Kind
+
+FORMAT: Final = "effactor.flow/1"
+
+DEEPEST: Final = 8
+"""How many flows may stand inside each other before one becomes a part of its own."""
+
+Form: TypeAlias = "str | dict[str, Any] | list[Any]"
+
+
+def to_dict(flow: Flow[Any, Any], registry: Names | None = None) -> dict[str, Any]:
+    """Write a flow as a dictionary that JSON and YAML can hold.
+
+    Args:
+        flow: The flow.
+        registry: The registry with the names to use; None uses qualified names.
+
+    Returns:
+        The dictionary. `from_dict` converts it to an equal flow.
+
+    Raises:
+        BadFlow: If an object in the flow has no name, such as a lambda. The error lists all places.
+        TypeError: If *flow* is not a flow, or *registry* is not a registry.
+    """
+    names = None if registry is None else registry_of("to_dict", registry)
+    return _Writing(names).document(a_flow("to_dict", "flow", flow))
+
+
+class _Writing:
+    """One document in the making."""
+
+    def __init__(self, names: Registry | None) -> None:
+        self._names = names
+        self._done: dict[int, tuple[Form, int]] = {}  # how each flow is written, and how deep
+        self._parts: dict[str, Form] = {}
+        self._problems: list[str] = []
+
+    def document(self, flow: Flow[Any, Any]) -> dict[str, Any]:
+        """Write the whole."""
+        work: list[tuple[Any, str, bool]] = [(flow, "flow", False)]
+        while work:
+            each, place, ready = work.pop()
+            if id(each) in self._done:
+                continue
+            chain = chain_of(each)
+            if ready:
+                self._done[id(each)] = self._chain(chain, place)
+                continue
+            work.append((each, place, True))
+            for index, node in enumerate(chain):
+                at = place_of(place, chain, index)
+                work += [(flow, f"{at}{where}", False) for where, flow in inside(node)]
+        if self._problems:
+            raise BadFlow(tuple(sorted(dict.fromkeys(self._problems), key=as_read)))
+        whole: dict[str, Any] = {"format": FORMAT, "flow": self._done[id(flow)][0]}
+        if self._parts:
+            whole["flows"] = self._parts
+        return whole
+
+    def _chain(self, chain: list[Any], place: str) -> tuple[Form, int]:
+        steps: list[Any] = []
+        depth = 0
+        for index, node in enumerate(chain):
+            steps.append(self._step(node, place_of(place, chain, index)))
+            depth = max([depth, *(self._done[id(flow)][1] + 1 for _, flow in inside(node))])
+        form: Form = steps[0] if len(steps) == 1 else steps
+        if depth < DEEPEST:
+            return form, depth
+        name = f"part-{len(self._parts) + 1}"
+        self._parts[name] = form
+        return {"flow": name}, 0
+
+    def _step(self, node: Any, place: str) -> Any:
+        match node:
+            case nodes.Agent(time_limit=limit):
+                agent = self._name(node.agent, place)
+                return agent if limit is None else {"agent": agent, "timeout": limit}
+            case nodes.FlatMap(next=following) if isinstance(following, Flow):
+                form = self._flow(following)
+                # Alone it says the same, unless it is a list.
+                return {"flat_map": form} if isinstance(form, list) else form
+            case _ if node.__class__ not in STEP_NAMES:
+                self._problems.append(f"{place}: {type(node).__name__} cannot be written")
+                return None
+            case _:
+                fields = {
+                    field: self._value(kind, value, place + where)
+                    for field, kind, value, where in fields_of(node)
+                }
+                return {
+                    STEP_NAMES[node.__class__]: fields if len(fields) > 1 else fields.popitem()[1]
+                }
+
+    def _value(self, kind: Kind, value: Any, place: str) -> Any:
+        match kind:
+            case "flow":
+                return self._flow(value)
+            case "flows":
+                return [self._flow(flow) for flow in value]
+            case "function":
+                return self._name(value, place)
+            case "next":
+                return {"function": self._name(value, place)}
+            case "cases":
+                return {self._name(case, place): self._flow(flow) for case, flow in value}
+            case "schedule":
+                return self._schedule(value, place)
+            case "state":
+                return self._state(value, place)
+            case "count" | "seconds":
+                return value
+
+    def _flow(self, flow: Any) -> Form:
+        return self._done[id(flow)][0]
+
+    def _name(self, value: Any, place: str) -> str:
+        name = qualified(value) if self._names is None else self._names.name_of(value)
+        if name is None:
+            what = getattr(value, "__qualname__", None) or repr(value)
+            advice = (
+                "define it at the top level of a module, or use a registry that contains it"
+                if self._names is None
+                else "add it to the registry, Registry(module, name=object)"
+            )
+            self._problems.append(f"{place}: {what} has no name that a file can use; {advice}")
+            return ""
+        return name
+
+    def _schedule(self, schedule: Any, place: str) -> str:
+        text = written(schedule)
+        if text is None:
+            self._problems.append(
+                f"{place}: {quoted(schedule)} cannot be written: only short schedules without "
+                "functions can"
+            )
+        return text or ""
+
+    def _state(self, state: Any, place: str) -> Any:
+        if callable(state):
+            return {"function": self._name(state, place)}
+        if not is_data(state):
+            self._problems.append(
+                f"{place}: {quoted(state)} cannot be written as JSON; use a function instead"
+            )
+        # What looks like the form above is told from it.
+        return {"value": state} if is_mapping(state) else state

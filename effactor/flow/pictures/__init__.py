@@ -1,1 +1,0 @@
-"""Pictures of flows: the layout (`shapes`) and its text for Mermaid (`mermaid`)."""

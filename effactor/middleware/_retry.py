@@ -1,0 +1,172 @@
+"""`RetryMiddleware`: retry a failed handler, and handle repeated requests only once."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
+
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.actors._middleware import Middleware
+from effactor.errors import MessageDropped, Unhandled, is_one_of
+from effactor.schedules._schedule import Schedule
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._middleware import MiddlewareContext, Next
+    from effactor.actors._ref import ActorRef
+
+IDEMPOTENCY_KEY: Final = "idempotency-key"
+"""The header that names what must happen once, as in HTTP APIs."""
+
+_ABSENT: Final[Any] = object()
+
+
+class _Memory:
+    """What one actor has done, by key: the latest successes, and what is under way."""
+
+    __slots__ = ("replies", "running")
+
+    def __init__(self) -> None:
+        self.replies: OrderedDict[Any, Any] = OrderedDict()
+        self.running: dict[Any, asyncio.Future[None]] = {}
+
+
+@final
+class RetryMiddleware(Middleware):
+    """Retries a handler that raises an exception, according to a schedule.
+
+    The actor does not restart, and it handles no other messages during the retries. When the
+    schedule ends, or would go beyond the sender's deadline, the last exception is raised.
+
+    Messages can have an idempotency key. After a message with a key has succeeded, further messages
+    with this key are not handled: they get the same reply. So a sender can safely send a message
+    again if the reply is lost. The key is the header `idempotency-key`, or the result of *key*.
+
+    A handler that has already yielded items to an `ask_stream` is not retried, because it would
+    repeat them. Its items are not stored.
+
+    Args:
+        schedule: The number of retries and their delays, such as `spaced(0.1) & recurs(3)`. The
+            schedule receives the exceptions.
+        on: The types of exceptions to retry.
+        key: A function of the context and the message that returns the key, or None for no key.
+        remember: Number of replies to keep for each actor. They are kept when the actor restarts,
+            but not when it stops.
+
+    Raises:
+        TypeError: If an argument has the wrong type.
+        ValueError: If *remember* is below 0.
+    """
+
+    def __init__(
+        self,
+        schedule: Schedule[Any],
+        on: type[Exception] | tuple[type[Exception], ...] = (OSError,),
+        *,
+        key: Callable[[MiddlewareContext, Any], object] | None = None,
+        remember: int = 1024,
+    ) -> None:
+        """Check the arguments."""
+        _check(schedule, key, remember)
+        self._schedule: Schedule[Any] = schedule
+        self._on: tuple[type[Exception], ...] = _errors(on)
+        self._key: Callable[[MiddlewareContext, Any], object] | None = key
+        self._remember: int = remember
+        self._memories: dict[ActorRef[Any], _Memory] = {}
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        """Handle the message, with retries, or return the stored reply."""
+        key = ctx.headers.get(IDEMPOTENCY_KEY) if self._key is None else self._key(ctx, message)
+        if key is None or not self._remember or _is_stream(ctx):
+            return await self._attempts(ctx, message, next_fn)
+        try:
+            hash(key)
+        except TypeError:
+            # The sender's mistake, for which the actor must not be restarted.
+            ctx.drop(f"its idempotency key must be hashable, got {quoted(key)}")
+        memory = self._memories.setdefault(ctx.actor_ref, _Memory())
+        # Handlers may overlap: another of this key may be under way.
+        while (running := memory.running.get(key)) is not None:
+            await asyncio.shield(running)
+        reply = memory.replies.get(key, _ABSENT)
+        if reply is not _ABSENT:
+            memory.replies.move_to_end(key)
+            return reply
+        done = memory.running[key] = asyncio.get_running_loop().create_future()
+        try:
+            reply = await self._attempts(ctx, message, next_fn)
+            if not ctx.stashed:
+                memory.replies[key] = reply
+                if len(memory.replies) > self._remember:
+                    memory.replies.popitem(last=False)
+            return reply
+        finally:
+            del memory.running[key]
+            done.set_result(None)
+
+    async def _attempts(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        clock = asyncio.get_running_loop().time
+        begun = clock()
+        state = self._schedule.begin()
+        while True:
+            try:
+                return await next_fn(ctx, message)
+            except self._on as error:
+                if not is_one_of(error, self._on):
+                    raise
+                if isinstance(error, MessageDropped | Unhandled) and error.message is message:
+                    raise  # it would be again
+                if ctx.streamed:
+                    raise  # the sender would get the same items again
+                # By the module's name: a simulation puts its own in there.
+                chance = random.random() if self._schedule.needs_chance else 0.0
+                decision = self._schedule.decide(state, error, clock() - begun, chance)
+                if decision is None or _too_late(ctx, clock() + decision.delay):
+                    raise
+            state = decision.state
+            await asyncio.sleep(decision.delay)
+
+    @override
+    async def on_stopped(self, ref: ActorRef[Any]) -> None:
+        """Delete the stored replies of the actor."""
+        self._memories.pop(ref, None)
+
+
+def _is_stream(ctx: Any) -> bool:
+    """Tell whether the sender takes the replies one by one: they are not kept."""
+    return ctx.stream is not None
+
+
+def _too_late(ctx: Any, at: float) -> bool:
+    """Tell whether the sender has given up by then: a time on the loop's clock."""
+    return ctx.limit is not None and at >= ctx.limit
+
+
+def _check(schedule: Any, key: Any, remember: Any) -> None:
+    if not isinstance(schedule, Schedule):
+        raise TypeError(
+            "RetryMiddleware: schedule must be a Schedule such as spaced(0.1) & recurs(3), "
+            f"got {quoted(schedule)}"
+        )
+    if key is not None and not callable(key):
+        raise TypeError(
+            "RetryMiddleware: key must be a function of the context and the message, such as "
+            f"lambda ctx, message: message.id, got {quoted(key)}"
+        )
+    count("RetryMiddleware", "remember", remember, 0)
+
+
+def _errors(given: Any) -> tuple[type[Exception], ...]:
+    errors: list[Any] = [*given] if isinstance(given, tuple) else [given]
+    for error in errors:
+        # A cancellation must never be tried again.
+        if not (isinstance(error, type) and issubclass(error, Exception)):
+            raise TypeError(f"RetryMiddleware: on must be types of Exception, got {quoted(error)}")
+    return tuple(errors)

@@ -1,0 +1,307 @@
+"""Mixtures of agents: in each layer several agents propose, and one agent aggregates.
+
+After Wang, Wang, Athiwaratkun, Zhang, Zou, "Mixture-of-Agents Enhances Large Language Model
+Capabilities", 2024. A layer is a flow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import reduce
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, seconds
+from effactor._quoting import quoted
+from effactor.agents._system import AHEAD, AgentSystem
+from effactor.flow._arguments import is_flow
+from effactor.flow._flow import Flow
+from effactor.flow._quorum import at_least
+from effactor.flow._sources import agent, pure
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from typing_extensions import TypeIs
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._shutdown import ShutdownMode
+    from effactor.agents._run import AgentRun
+    from effactor.agents._task import Assignment
+
+__all__ = ["Directed", "LayerOutput", "MoASystem", "moa_layer", "moa_tree"]
+
+R = TypeVar("R")
+T = TypeVar("T")
+In = TypeVar("In")
+Out = TypeVar("Out")
+
+Member: TypeAlias = "Callable[[], Actor[Any]] | Flow[Any, Any]"
+"""A proposer or aggregator: an agent class, or a flow, such as another mixture."""
+
+
+# Not slots: in Python 3.11 `LayerOutput[int](...)` fails for frozen generics with slots.
+@final
+@dataclass(frozen=True)
+class LayerOutput(Generic[T]):
+    """The output of an aggregator that has a directive for the next layer.
+
+    Attributes:
+        result: The layer's result.
+        directive: An instruction for the next layer's proposers, or None.
+    """
+
+    result: T
+    directive: Any = None
+
+
+@final
+@dataclass(frozen=True)
+class Directed(Generic[T]):
+    """The input of proposers if the layer before returned a directive.
+
+    Attributes:
+        input: The input.
+        directive: The directive.
+    """
+
+    input: T
+    directive: Any
+
+
+if TYPE_CHECKING:
+
+    class Layer(Flow[Any, LayerOutput[R]], Generic[R]):
+        """The flow of a layer, for checkers alone.
+
+        Its input is `Any`, as proposers get a `Directed` or none. To mypy a list of flows of `Any`
+        fits each overload of `moa_tree`, so it would know no result; this name has no `Any`.
+        """
+
+
+@overload
+def moa_layer(
+    proposers: Iterable[Member],
+    aggregator: Callable[[], Actor[Assignment[Any, LayerOutput[R]]]] | Flow[Any, LayerOutput[R]],
+    min_success: int = 1,
+    timeout: float | None = None,
+) -> Layer[R]: ...
+@overload
+def moa_layer(
+    proposers: Iterable[Member],
+    aggregator: Callable[[], Actor[Assignment[Any, R]]] | Flow[Any, R],
+    min_success: int = 1,
+    timeout: float | None = None,
+) -> Layer[R]: ...
+def moa_layer(
+    proposers: Iterable[Member],
+    aggregator: Member,
+    min_success: int = 1,
+    timeout: float | None = None,
+) -> Flow[Any, LayerOutput[Any]]:
+    """Create a layer: several agents propose concurrently, and one agent aggregates.
+
+    Args:
+        proposers: The agents or flows that propose. Each gets the layer's input, or a `Directed` if
+            there is a directive.
+        aggregator: The agent or flow that aggregates. It gets a `QuorumResult` with the proposals
+            and the failures, and may return a `LayerOutput`.
+        min_success: The minimum number of successful proposals.
+        timeout: The time limit for each proposer, in seconds; None for no limit.
+
+    Returns:
+        A flow that returns a `LayerOutput`. Its input is a `LayerOutput` or any other value. It
+        fails with `BranchesFailed` if there are too few proposals, or with the failure of the
+        aggregator.
+
+    Raises:
+        TypeError: If one of them is neither a class of agents nor a flow, or *timeout* is not a
+            number.
+        ValueError: If there is no proposer, *min_success* is not between 1 and their number, or
+            *timeout* is negative or not finite.
+    """
+    given = _several("moa_layer: proposers", proposers)
+    members = [_flow_of("proposers", member) for member in given]
+    if not members:
+        msg = "moa_layer: proposers must not be empty"
+        raise ValueError(msg)
+    count("moa_layer", "min_success", min_success, most=len(members))
+    limit = seconds("moa_layer", "timeout", timeout)
+    if limit is not None:
+        members = [member.timeout(limit) for member in members]
+    proposing = at_least(min_success, *members)
+    return (
+        pure(directed).flat_map(proposing).flat_map(_flow_of("aggregator", aggregator)).map(output)
+    )
+
+
+@overload
+def moa_tree(layers: Iterable[Flow[T, LayerOutput[R]]]) -> Flow[T, R]: ...
+@overload
+def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]: ...
+def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
+    """Combine layers to a sequence. The output of each layer is the input of the next.
+
+    Args:
+        layers: The layers, from `moa_layer`; at least one.
+
+    Returns:
+        A flow that returns the result of the last layer.
+
+    Raises:
+        TypeError: If one of them is not a flow.
+        ValueError: If there is none.
+    """
+    given = _several("moa_tree: layers", layers)
+    if not given:
+        msg = "moa_tree: layers must not be empty; write [moa_layer(...)]"
+        raise ValueError(msg)
+    for layer in given:
+        if not isinstance(layer, Flow):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = f"moa_tree: layers must be results of moa_layer, got {quoted(layer)}"
+            raise TypeError(msg)
+    return reduce(lambda above, layer: above.flat_map(layer), given).map(result)
+
+
+def directed(given: Any) -> Any:
+    """Convert the output of the previous layer to the input of the proposers.
+
+    Args:
+        given: A `LayerOutput`, or the input of the first layer.
+
+    Returns:
+        The input alone, or with its directive.
+    """
+    if not _is_output(given):
+        return given
+    if given.directive is None:
+        return given.result
+    return Directed(given.result, given.directive)
+
+
+def output(answer: Any) -> LayerOutput[Any]:
+    """Convert the result of an aggregator to a layer's output.
+
+    Args:
+        answer: The output, or any other result.
+
+    Returns:
+        The output; without a directive if the aggregator gave none.
+    """
+    return answer if _is_output(answer) else LayerOutput(answer)
+
+
+def result(answer: Any) -> Any:
+    """Return the result of the last layer.
+
+    Args:
+        answer: The output of the last layer, or the result itself.
+
+    Returns:
+        The result.
+    """
+    return answer.result if _is_output(answer) else answer
+
+
+def _several(what: str, given: Iterable[T]) -> list[T]:
+    if isinstance(given, type) or not isinstance(given, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
+        msg = f"{what} must be a list, got {quoted(given)}; write [...] around it"
+        raise TypeError(msg)
+    return list(given)
+
+
+def _is_output(value: object) -> TypeIs[LayerOutput[Any]]:
+    return isinstance(value, LayerOutput)
+
+
+def _flow_of(argument: str, member: Member) -> Flow[Any, Any]:
+    if is_flow(member):
+        return member
+    if not callable(member):
+        msg = f"moa_layer: {argument} must be an agent class or a flow, got {quoted(member)}"
+        raise TypeError(msg)
+    found: Flow[Any, Any] = agent(member)
+    return found
+
+
+class MoASystem:
+    """Runs mixtures of agents: `await MoASystem().run(moa_tree([...]), "a question")`.
+
+    Attributes:
+        agent_system: The agent system that runs them.
+    """
+
+    def __init__(self, agent_system: AgentSystem | None = None) -> None:
+        """Create the system.
+
+        Args:
+            agent_system: The agent system; None creates a new one.
+        """
+        given: Any = agent_system
+        if given is not None and not isinstance(given, AgentSystem):
+            msg = (
+                f"MoASystem: agent_system must be an AgentSystem, got {quoted(given)}; leave it out"
+            )
+            raise TypeError(msg)
+        self.agent_system: AgentSystem = AgentSystem() if agent_system is None else agent_system
+
+    async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - the word of agents
+        """Run a mixture of agents, and return its result.
+
+        Args:
+            tree: The result of `moa_tree`, or any flow.
+            input: The input of the first layer.
+
+        Returns:
+            The result of the last layer.
+        """
+        return await self.agent_system.run_flow(tree, input)
+
+    def run_stream(
+        self,
+        tree: Flow[In, Out],
+        input: In,  # noqa: A002 - the same
+        run_id: str | None = None,
+        *,
+        timeout: float | None = None,
+        credits: int = AHEAD,  # noqa: A002 - the field's word
+    ) -> AgentRun[Out]:
+        """Run a mixture of agents, and follow the events of all its agents.
+
+        Args:
+            tree: The result of `moa_tree`, or any flow.
+            input: The input of the first layer.
+            run_id: See `AgentSystem.run`.
+            timeout: See `AgentSystem.run`.
+            credits: See `AgentSystem.run`.
+
+        Returns:
+            The run, for `async for event in system.run_stream(tree, question)`.
+        """
+        return self.agent_system.run_flow_stream(
+            tree, input, run_id, timeout=timeout, credits=credits
+        )
+
+    async def shutdown(self, mode: ShutdownMode = "drain", timeout: float | None = 10.0) -> None:
+        """Stop all agents; see `ActorSystem.shutdown`.
+
+        Args:
+            mode: The mode.
+            timeout: Seconds after which running handlers are cancelled; None for no limit.
+        """
+        await self.agent_system.shutdown(mode, timeout)
+
+    async def __aenter__(self) -> Self:
+        """Start the system."""
+        await self.agent_system.__aenter__()
+        return self
+
+    async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - as the other takes them
+        """Shut down the system."""
+        await self.agent_system.__aexit__(*error)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<MoASystem over {self.agent_system!r}>"

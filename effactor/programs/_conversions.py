@@ -1,0 +1,125 @@
+"""`from_result`, `from_maybe` and `from_io_result`: convert a container of `returns` to a program.
+
+Such a container holds a known result. For the other direction use `attempt`, which returns
+a `Result`::
+
+    program.attempt()                                   # a Result
+    program.attempt().map(result_to_maybe)              # a Maybe; the failure is dropped
+    program.attempt().map(IOResult.from_result)         # an IOResult
+
+with `result_to_maybe` of `returns.converters`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, overload
+
+from returns.maybe import Maybe, Some
+from returns.result import Failure, Result, Success
+from typing_extensions import TypeVar
+
+import effactor.programs._structure as structure
+from effactor._quoting import quoted
+from effactor.programs._program import Fail, Program, Pure
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from returns.io import IOResult
+
+A = TypeVar("A")
+E = TypeVar("E")
+
+
+def from_result(result: Result[A, E]) -> Program[A, E]:
+    """Convert a `Result` of `returns` to a program. `attempt` is the reverse.
+
+    Args:
+        result: `Success(answer)` or `Failure(failure)`.
+
+    Returns:
+        A program that returns the result, or fails with the failure.
+
+    Raises:
+        TypeError: If *result* is no `Result`.
+    """
+    return _program("from_result: result must be", result)
+
+
+@overload
+def from_maybe(maybe: Maybe[A]) -> Program[A, None]: ...
+@overload
+def from_maybe(maybe: Maybe[A], error: E) -> Program[A, E]: ...
+def from_maybe(maybe: Maybe[A], error: Any = None) -> Program[A, Any]:
+    """Convert a `Maybe` of `returns` to a program.
+
+    `Nothing` becomes the failure *error*, by default None.
+
+    Args:
+        maybe: `Some(answer)` or `Nothing`.
+        error: The failure for `Nothing`.
+
+    Returns:
+        A program that returns the value, or fails with *error*.
+
+    Raises:
+        TypeError: If *maybe* is no `Maybe`.
+    """
+    if isinstance(maybe, Some):
+        return Pure(maybe.unwrap())
+    if not isinstance(maybe, Maybe):  # pyright: ignore[reportUnnecessaryIsInstance]
+        msg = f"from_maybe: maybe must be a Some or Nothing of returns, got {quoted(maybe)}"
+        raise TypeError(msg)
+    return Fail(error)
+
+
+def from_io_result(io_result: IOResult[A, E]) -> Program[A, E]:
+    """Convert an `IOResult` of `returns` to a program.
+
+    An `IOResult` holds the result of I/O that has already happened. So the program returns this
+    result and performs no I/O. To perform the I/O in the program, use `free_call` with the function
+    that returns the `IOResult`: `free_call(fetch, url).bind(from_io_result)`.
+
+    Args:
+        io_result: `IOSuccess(answer)` or `IOFailure(failure)`.
+
+    Returns:
+        A program that returns the result, or fails with the failure.
+
+    Raises:
+        TypeError: If *io_result* is no `IOResult`.
+    """
+    from returns.io import IO, IOResult
+    from returns.unsafe import unsafe_perform_io
+
+    if not isinstance(io_result, IOResult):  # pyright: ignore[reportUnnecessaryIsInstance]
+        msg = (
+            "from_io_result: io_result must be an IOSuccess or IOFailure of returns, "
+            f"got {quoted(io_result)}"
+        )
+        raise TypeError(msg)
+    # "Unsafe" takes off the mark; the I/O was performed when the container was made.
+    return from_result(unsafe_perform_io(IO.from_ioresult(io_result)))
+
+
+class ResultOf(structure.FunctionValue):
+    """The function that converts *function*'s `Result` to a program."""
+
+    __slots__ = ("function",)
+
+    def __init__(self, function: Callable[[Any], Result[Any, Any]]) -> None:
+        """Store the function."""
+        self.function: Callable[[Any], Result[Any, Any]] = function
+
+    def __call__(self, answer: Any) -> Program[Any, Any]:
+        """Return the program for this answer."""
+        return _program("bind_result: function must return", self.function(answer))
+
+
+def _program(demand: str, result: Result[A, E]) -> Program[A, E]:
+    if isinstance(result, Success):
+        return Pure(result.unwrap())
+    if isinstance(result, Failure):
+        return Fail(result.failure())
+    msg = f"{demand} a Success or Failure of returns, got {quoted(result)}"
+    raise TypeError(msg)

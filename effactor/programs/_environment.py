@@ -1,0 +1,241 @@
+"""Operations for time, random numbers, ids, logs and function calls."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Literal, final, get_args, overload
+
+from typing_extensions import ParamSpec, TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._arguments import number
+from effactor._quoting import quoted
+from effactor.programs._operation import Operation, R_co
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from datetime import datetime
+    from uuid import UUID
+
+    from effactor.programs._program import Program
+
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+LogLevel = Literal["debug", "info", "warning", "error", "critical"]
+
+
+@final
+class Sleep(Operation[None]):
+    """Wait for some time.
+
+    `free_sleep` creates it.
+
+    Attributes:
+        seconds: The duration.
+    """
+
+    __slots__ = ("seconds",)
+
+    def __init__(self, seconds: float) -> None:
+        """Keep the duration, in seconds."""
+        self.seconds: float = seconds
+
+    @override
+    def describe(self) -> str:
+        return f"sleep {self.seconds:g} s"
+
+
+@final
+class Now(Operation[R_co]):
+    """Return the current time.
+
+    `free_now` creates it.
+    """
+
+    __slots__ = ()
+
+    @override
+    def describe(self) -> str:
+        return "now"
+
+
+@final
+class Random(Operation[R_co]):
+    """Return a random number.
+
+    `free_random` creates it.
+    """
+
+    __slots__ = ()
+
+    @override
+    def describe(self) -> str:
+        return "random"
+
+
+@final
+class Uuid(Operation[R_co]):
+    """Return a random UUID.
+
+    `free_uuid` creates it.
+    """
+
+    __slots__ = ()
+
+    @override
+    def describe(self) -> str:
+        return "uuid"
+
+
+@final
+class Log(Operation[None]):
+    """Write to the log.
+
+    `free_log` creates it.
+
+    Attributes:
+        level: The level, such as `"info"`.
+        text: The message.
+        fields: Additional data, by name.
+    """
+
+    __slots__ = ("fields", "level", "text")
+
+    def __init__(self, level: LogLevel, text: str, fields: dict[str, object]) -> None:
+        """Store the fields."""
+        self.level = level
+        self.text: str = text
+        self.fields: dict[str, object] = fields
+
+    @override
+    def describe(self) -> str:
+        fields = "".join(f" {key}={quoted(value)}" for key, value in self.fields.items())
+        return f"log {self.level} {quoted(self.text)}{fields}"
+
+
+@final
+class Call(Operation[R_co]):
+    """Call a function.
+
+    `free_call` creates it.
+
+    Attributes:
+        function: The function.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+    """
+
+    __slots__ = ("args", "function", "kwargs")
+
+    def __init__(
+        self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> None:
+        """Store the fields."""
+        self.function: Callable[..., Any] = function
+        self.args: tuple[Any, ...] = args
+        self.kwargs: dict[str, Any] = kwargs
+
+    @override
+    def describe(self) -> str:
+        inside = [quoted(value) for value in self.args]
+        inside += [f"{key}={quoted(value)}" for key, value in self.kwargs.items()]
+        return f"call {structure.function_name(self.function)}({', '.join(inside)})"
+
+
+def free_sleep(duration: float) -> Program[None]:
+    """Wait for some time. The simulator advances its clock instead of waiting.
+
+    Args:
+        duration: Seconds, at least 0.
+
+    Returns:
+        A program that returns None after this time.
+
+    Raises:
+        TypeError: If *duration* is not a number.
+        ValueError: If it is negative or not finite.
+    """
+    return Sleep(number("free_sleep", "duration", duration))
+
+
+def free_now() -> Program[datetime]:
+    """Return the current time.
+
+    Returns:
+        A program that returns a `datetime` in UTC. In the simulator it is virtual and starts at
+        2000-01-01.
+    """
+    return Now()
+
+
+def free_random() -> Program[float]:
+    """Return a random number.
+
+    Returns:
+        A program that returns a float of at least 0 and below 1. In the simulator it depends on the
+        seed.
+    """
+    return Random()
+
+
+def free_uuid() -> Program[UUID]:
+    """Return a random UUID (version 4).
+
+    Returns:
+        A program that returns it. In the simulator it depends on the seed.
+    """
+    return Uuid()
+
+
+def free_log(level: LogLevel, text: str, **fields: object) -> Program[None]:
+    """Write to the log `effactor.program`.
+
+    Args:
+        level: `"debug"`, `"info"`, `"warning"`, `"error"` or `"critical"`.
+        text: The message.
+        fields: Additional data, by name.
+
+    Returns:
+        A program that returns None.
+
+    Raises:
+        ValueError: If *level* is none of these.
+    """
+    if level not in get_args(LogLevel):
+        msg = f"free_log: level must be one of {', '.join(get_args(LogLevel))}, got {quoted(level)}"
+        raise ValueError(msg)
+    return Log(level, text, fields)
+
+
+@overload
+def free_call(
+    function: Callable[P, Awaitable[A]], *args: P.args, **kwargs: P.kwargs
+) -> Program[A]: ...
+
+
+@overload
+def free_call(function: Callable[P, A], *args: P.args, **kwargs: P.kwargs) -> Program[A]: ...
+def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Program[Any]:
+    """Call any function in a program, also one with side effects.
+
+    Traces show the function's name. The simulator calls the real function, unless you define a
+    result with `sim.answer(function, ...)`.
+
+    Args:
+        function: Any function, also a coroutine function.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+
+    Returns:
+        A program that returns the result of the function. An exception is a defect;
+        `.refine(OSError)` turns it into a failure.
+
+    Raises:
+        TypeError: If *function* cannot be called.
+    """
+    if not callable(function):
+        hint = " (give the function and its arguments, not the result of calling it)"
+        msg = f"free_call: function must be callable, got {quoted(function)}{hint}"
+        raise TypeError(msg)
+    return Call(function, args, kwargs)

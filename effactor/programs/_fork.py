@@ -1,0 +1,123 @@
+"""Forks: programs that run in the background, within the scope of the program that started them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Generic, Never, final
+
+from typing_extensions import override
+
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import A_co, E_co, F_co, Program
+
+if TYPE_CHECKING:
+    from effactor.programs._exits import Exit
+
+
+@final
+class Fiber(Generic[A_co, E_co]):
+    """A fork, running or ended. `program.fork()` returns it.
+
+    Attributes:
+        name: A description of the program that the fork runs.
+    """
+
+    # Only interpreters know where it runs: *binding* is what they need for that.
+    __slots__ = ("binding", "name")
+
+    def __init__(self, name: str, binding: Any) -> None:
+        """Store the fields. Only interpreters make fibers."""
+        self.name: str = name
+        self.binding: Any = binding
+
+    def join(self) -> Program[A_co, E_co]:
+        """Wait for the fork and return its result.
+
+        Returns:
+            A program that returns the result of the fork, or ends with its failure or defect. If
+            the fork was interrupted, it raises `FiberInterrupted`.
+        """
+        return JoinFiber(self)
+
+    def wait(self) -> Program[Exit[A_co, E_co]]:
+        """Wait for the fork and return its `Exit`.
+
+        Returns:
+            A program that returns the `Exit`.
+        """
+        return WaitFiber(self)
+
+    def interrupt(self) -> Program[Exit[A_co, E_co]]:
+        """Interrupt the fork and wait until its finalisers have run.
+
+        Returns:
+            A program that returns the `Exit`. It is `Interrupted`, unless the fork had already
+            ended or was uninterruptible.
+        """
+        return InterruptFiber(self)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Fiber {self.name}>"
+
+    @override
+    def __reduce__(self) -> Never:
+        msg = (
+            f"{self!r} cannot be pickled, because it runs in this process; send its result instead"
+        )
+        raise TypeError(msg)
+
+
+@final
+class Fork(Program[A_co, E_co, F_co]):
+    """Start *source* in the background and return its `Fiber`."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Program[Any, Any, Any]) -> None:
+        """Store the source."""
+        self.source: Program[Any, Any, Any] = source
+
+
+@final
+class JoinFiber(InternalOperation[A_co, E_co]):
+    """Wait for a fork and return its result."""
+
+    __slots__ = ("fiber",)
+
+    def __init__(self, fiber: Fiber[Any, Any]) -> None:
+        """Store the fiber."""
+        self.fiber: Fiber[Any, Any] = fiber
+
+    @override
+    def describe(self) -> str:
+        return f"join the fork {self.fiber.name}"
+
+
+@final
+class WaitFiber(InternalOperation[A_co]):
+    """Wait for a fork and return its exit."""
+
+    __slots__ = ("fiber",)
+
+    def __init__(self, fiber: Fiber[Any, Any]) -> None:
+        """Store the fiber."""
+        self.fiber: Fiber[Any, Any] = fiber
+
+    @override
+    def describe(self) -> str:
+        return f"wait for the fork {self.fiber.name}"
+
+
+@final
+class InterruptFiber(InternalOperation[A_co]):
+    """Interrupt a fork and return its exit."""
+
+    __slots__ = ("fiber",)
+
+    def __init__(self, fiber: Fiber[Any, Any]) -> None:
+        """Store the fiber."""
+        self.fiber: Fiber[Any, Any] = fiber
+
+    @override
+    def describe(self) -> str:
+        return f"interrupt the fork {self.fiber.name}"

@@ -1,0 +1,259 @@
+"""`handle`: install handlers for the effects of a program."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Never, overload
+
+from typing_extensions import TypeVar
+
+import effactor.programs._structure as structure
+from effactor._quoting import quoted
+from effactor.programs._handlers import (
+    Entry,
+    Handler,
+    Handling,
+    Shared,
+    effect_class,
+    is_effect_class,
+    is_handling,
+    is_unfinished,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._effect import Answerable
+
+E = TypeVar("E")
+F = TypeVar("F")
+G = TypeVar("G")
+R = TypeVar("R")
+F1 = TypeVar("F1")
+F2 = TypeVar("F2")
+F3 = TypeVar("F3")
+F4 = TypeVar("F4")
+F5 = TypeVar("F5")
+E1 = TypeVar("E1")
+E2 = TypeVar("E2")
+E3 = TypeVar("E3")
+E4 = TypeVar("E4")
+E5 = TypeVar("E5")
+G1 = TypeVar("G1")
+G2 = TypeVar("G2")
+G3 = TypeVar("G3")
+G4 = TypeVar("G4")
+G5 = TypeVar("G5")
+
+
+# For each number of handlers up to five there are four overloads, for the reasons that
+# `race` gives. Six and more are an `Entry` each: pyright unites their effects, and mypy
+# takes a common base, which may be all effects. mypy needs the last overload where the
+# result is to handle fewer effects than these do.
+@overload
+def handle(effect: type[Answerable[F, R]], /) -> Handler[F, R]: ...
+@overload
+def handle(entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
+@overload
+def handle(
+    entry: Handling[F1, Never, Never], entry2: Handling[F2, Never, Never], /
+) -> Handling[F1 | F2, Never, Never]: ...
+@overload
+def handle(  # type: ignore[overload-overlap]
+    entry: Handling[F1, Never, G1], entry2: Handling[F2, Never, G2], /
+) -> Handling[F1 | F2, Never, G1 | G2]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, Never], entry2: Handling[F2, E2, Never], /
+) -> Handling[F1 | F2, E1 | E2, Never]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, G1], entry2: Handling[F2, E2, G2], /
+) -> Handling[F1 | F2, E1 | E2, G1 | G2]: ...
+@overload
+def handle(
+    entry: Handling[F1, Never, Never],
+    entry2: Handling[F2, Never, Never],
+    entry3: Handling[F3, Never, Never],
+    /,
+) -> Handling[F1 | F2 | F3, Never, Never]: ...
+@overload
+def handle(  # type: ignore[overload-overlap]
+    entry: Handling[F1, Never, G1],
+    entry2: Handling[F2, Never, G2],
+    entry3: Handling[F3, Never, G3],
+    /,
+) -> Handling[F1 | F2 | F3, Never, G1 | G2 | G3]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, Never],
+    entry2: Handling[F2, E2, Never],
+    entry3: Handling[F3, E3, Never],
+    /,
+) -> Handling[F1 | F2 | F3, E1 | E2 | E3, Never]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, G1], entry2: Handling[F2, E2, G2], entry3: Handling[F3, E3, G3], /
+) -> Handling[F1 | F2 | F3, E1 | E2 | E3, G1 | G2 | G3]: ...
+@overload
+def handle(
+    entry: Handling[F1, Never, Never],
+    entry2: Handling[F2, Never, Never],
+    entry3: Handling[F3, Never, Never],
+    entry4: Handling[F4, Never, Never],
+    /,
+) -> Handling[F1 | F2 | F3 | F4, Never, Never]: ...
+@overload
+def handle(  # type: ignore[overload-overlap]
+    entry: Handling[F1, Never, G1],
+    entry2: Handling[F2, Never, G2],
+    entry3: Handling[F3, Never, G3],
+    entry4: Handling[F4, Never, G4],
+    /,
+) -> Handling[F1 | F2 | F3 | F4, Never, G1 | G2 | G3 | G4]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, Never],
+    entry2: Handling[F2, E2, Never],
+    entry3: Handling[F3, E3, Never],
+    entry4: Handling[F4, E4, Never],
+    /,
+) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4, Never]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, G1],
+    entry2: Handling[F2, E2, G2],
+    entry3: Handling[F3, E3, G3],
+    entry4: Handling[F4, E4, G4],
+    /,
+) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4, G1 | G2 | G3 | G4]: ...
+@overload
+def handle(
+    entry: Handling[F1, Never, Never],
+    entry2: Handling[F2, Never, Never],
+    entry3: Handling[F3, Never, Never],
+    entry4: Handling[F4, Never, Never],
+    entry5: Handling[F5, Never, Never],
+    /,
+) -> Handling[F1 | F2 | F3 | F4 | F5, Never, Never]: ...
+@overload
+def handle(  # type: ignore[overload-overlap]
+    entry: Handling[F1, Never, G1],
+    entry2: Handling[F2, Never, G2],
+    entry3: Handling[F3, Never, G3],
+    entry4: Handling[F4, Never, G4],
+    entry5: Handling[F5, Never, G5],
+    /,
+) -> Handling[F1 | F2 | F3 | F4 | F5, Never, G1 | G2 | G3 | G4 | G5]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, Never],
+    entry2: Handling[F2, E2, Never],
+    entry3: Handling[F3, E3, Never],
+    entry4: Handling[F4, E4, Never],
+    entry5: Handling[F5, E5, Never],
+    /,
+) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, Never]: ...
+@overload
+def handle(
+    entry: Handling[F1, E1, G1],
+    entry2: Handling[F2, E2, G2],
+    entry3: Handling[F3, E3, G3],
+    entry4: Handling[F4, E4, G4],
+    entry5: Handling[F5, E5, G5],
+    /,
+) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
+@overload
+def handle(entry: Entry[F, E, G], /, *entries: Entry[F, E, G]) -> Handling[F, E, G]: ...
+@overload
+def handle(entry: Handling[Any, E, G], /, *entries: Handling[Any, E, G]) -> Handling[Any, E, G]: ...
+def handle(*entries: Any) -> Any:
+    """Install a handler for effects of a program: `handle(Sql)(function)(program)`.
+
+    The handler function gets the effect and returns the result, or a program that returns the
+    result. It cannot be `async def`; return `free_call(function, effect)` instead. An exception of
+    the handler function is a defect of `perform`.
+
+    `handle(on(Sql)(f), on(Llm)(g), ...)(program)` installs several handlers at one level. If a
+    handler's program performs effects, only outer handlers handle them, not handlers of the same
+    level. So a handler can pass on an effect with `perform(effect)`.
+
+    `handle(Ask)(function)(program)` does the same for a built-in operation, and `handle(Operation)`
+    for every operation. An operation is a program, so the function can return it, or a program that
+    contains it. The outer handlers then get the operation, and at last the interpreter.
+
+    With six or more handlers, mypy may miss an unhandled effect. To avoid this, use groups, which
+    are also one level: `handle(handle(a, b, c), handle(d, e, f))`.
+
+    Args:
+        entries: A subclass of `Effect` or `Operation`, which includes its own subclasses; or
+            handlers from `on(Effect)(function)` or `provide(service)`.
+
+    Returns:
+        For a class, a function that takes the handler function and returns a handler. For several
+        handlers, one combined handler. Call the handler with the program. If two or more other
+        effects remain, mypy infers their common base class. To keep the exact types, annotate the
+        result: `rest: Program[int, Never, Llm | Log] = ...`.
+
+    Raises:
+        TypeError: If an entry has a wrong type, or an earlier entry handles all its effects.
+    """
+    if len(entries) == 1 and not (is_handling(entries[0]) or is_unfinished(entries[0])):
+        one: Handler[Any, Any] = Handler("handle", effect_class("handle", entries[0]))
+        return one
+    if not entries:
+        msg = (
+            "handle: expected at least one effect, as in handle(Sql)(function)(program) or "
+            "handle(on(Sql)(function), on(Llm)(function))(program)"
+        )
+        raise TypeError(msg)
+    table: dict[type[Any], Callable[[Any], Any]] = {}
+    for number, entry in enumerate(entries, start=1):
+        for effect, function in _entry(number, entry).table:
+            table[effect] = _function_beside(table, effect, function)
+    level: Handling[Any, Any, Any] = Handling(tuple(table.items()))
+    return level
+
+
+def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
+    """Return an entry of `handle` that is a handler."""
+    if is_handling(entry):
+        return entry
+    if is_unfinished(entry):
+        name = entry.effect.__name__
+        msg = f"handle: entry {number}, for {name}, has no function: write on({name})(function)"
+    elif is_effect_class(entry):
+        name = entry.__name__
+        msg = (
+            f"handle: entry {number} is the class {name}: with several entries write "
+            f"handle(on({name})(function), ...)(program)"
+        )
+    elif structure.is_program(entry):
+        msg = (
+            f"handle: entry {number} is a program, but expected a handler: "
+            "write handle(on(Sql)(function), ...)(program)"
+        )
+    else:
+        msg = f"handle: entry {number} must be on(Effect)(function), got {quoted(entry)}"
+    raise TypeError(msg)
+
+
+def _function_beside(
+    table: dict[type[Any], Callable[[Any], Any]], effect: type[Any], function: Callable[[Any], Any]
+) -> Callable[[Any], Any]:
+    """Return the function for *effect* in a level that has *table* already."""
+    for known, other in table.items():
+        if not issubclass(effect, known):
+            continue
+        if isinstance(other, Shared) and type(other) is type(function):
+            return other.joined(function)
+        name = effect.__name__
+        if effect is known:
+            msg = f"handle: {name} has two handlers; remove one, or nest two handle(...)"
+        else:
+            base = known.__name__
+            msg = (
+                f"handle: on({name}) would never be called, because on({base}) before it "
+                f"handles all {name} effects: put on({name}) first"
+            )
+        raise TypeError(msg)
+    return function

@@ -1,0 +1,309 @@
+"""Operations for the lifecycle of actors: spawn, stop, join, watch, look up."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, final
+
+from typing_extensions import TypeVar, Unpack, override
+
+import effactor.programs._structure as structure
+from effactor._quoting import quoted
+from effactor.actors._remote_address import remote_address
+from effactor.actors._spawn_options import DEFAULT, props
+from effactor.programs._arguments import a_ref, check_spawn, check_stop_mode
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import E_co, Program
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._spawn_options import Props, SpawnOptions
+    from effactor.errors import ActorNotFound
+
+
+M = TypeVar("M")
+
+structure.unsaid(DEFAULT)
+
+
+@final
+class Stop(Operation[None]):
+    """Stop an actor.
+
+    `free_stop` creates it.
+
+    Attributes:
+        ref: The actor.
+        mode: `"graceful"`, `"current"` or `"now"`.
+    """
+
+    __slots__ = ("mode", "ref")
+
+    def __init__(self, ref: ActorRef[Any], mode: StopManner) -> None:
+        """Store the fields."""
+        self.ref: ActorRef[Any] = ref
+        self.mode: StopManner = mode
+
+    @override
+    def describe(self) -> str:
+        return f"stop {self.ref.path}" + ("" if self.mode == "graceful" else f" ({self.mode})")
+
+
+@final
+class Join(Operation[None]):
+    """Wait until an actor has stopped.
+
+    `free_join` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
+
+    __slots__ = ("ref",)
+
+    def __init__(self, ref: ActorRef[Any]) -> None:
+        """Store the ref."""
+        self.ref: ActorRef[Any] = ref
+
+    @override
+    def describe(self) -> str:
+        return f"join {self.ref.path}"
+
+
+@final
+class Watch(Operation[None]):
+    """Watch another actor.
+
+    `free_watch` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
+
+    __slots__ = ("ref",)
+
+    def __init__(self, ref: ActorRef[Any]) -> None:
+        """Store the ref."""
+        self.ref: ActorRef[Any] = ref
+
+    @override
+    def describe(self) -> str:
+        return f"watch {self.ref.path}"
+
+
+@final
+class Unwatch(Operation[None]):
+    """Stop watching another actor.
+
+    `free_unwatch` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
+
+    __slots__ = ("ref",)
+
+    def __init__(self, ref: ActorRef[Any]) -> None:
+        """Store the ref."""
+        self.ref: ActorRef[Any] = ref
+
+    @override
+    def describe(self) -> str:
+        return f"unwatch {self.ref.path}"
+
+
+@final
+class Spawn(Operation[R_co]):
+    """Start an actor and return its ref.
+
+    `free_spawn` creates it.
+
+    Attributes:
+        actor: The actor class or factory.
+        name: The actor's name, or None for a generated name.
+        props: The other options of the actor.
+    """
+
+    __slots__ = ("actor", "name", "props")
+
+    def __init__(
+        self, actor: Callable[[], Actor[Any]], name: str | None, props: Props = DEFAULT
+    ) -> None:
+        """Store the fields."""
+        self.actor: Callable[[], Actor[Any]] = actor
+        self.name: str | None = name
+        self.props: Props = props
+
+    @override
+    def describe(self) -> str:
+        as_name = "" if self.name is None else f" as {quoted(self.name)}"
+        return f"spawn {structure.function_name(self.actor)}{as_name}"
+
+
+@final
+class Lookup(Operation[R_co, E_co]):
+    """Find an actor by its path.
+
+    `free_lookup` creates it.
+
+    Attributes:
+        path: The actor's path.
+    """
+
+    __slots__ = ("path",)
+
+    def __init__(self, path: str) -> None:
+        """Store the path."""
+        self.path: str = path
+
+    @override
+    def describe(self) -> str:
+        return f"look up {self.path}"
+
+
+@final
+class Self(Operation[R_co]):
+    """Return the ref of the actor or run that executes the program.
+
+    `free_self` creates it.
+    """
+
+    __slots__ = ()
+
+    @override
+    def describe(self) -> str:
+        return "self"
+
+
+def free_stop(ref: ActorRef[Any], mode: StopManner = "graceful") -> Program[None]:
+    """Request that an actor stops. To wait for its end, use `free_join`.
+
+    Args:
+        ref: The actor. If it has already stopped, nothing happens.
+        mode: `"graceful"` handles all earlier messages first, `"current"` finishes only the
+            current message, `"now"` interrupts the current message.
+
+    Returns:
+        A program that returns None when the stop is requested. It raises `RuntimeError` if the
+        actor belongs to another system.
+
+    Raises:
+        TypeError: If *ref* is not an `ActorRef`.
+        ValueError: If *mode* is unknown.
+    """
+    a_ref("free_stop", ref)
+    check_stop_mode("free_stop", mode)
+    return Stop(ref, mode)
+
+
+def free_join(ref: ActorRef[Any]) -> Program[None]:
+    """Wait until an actor has stopped.
+
+    Args:
+        ref: The actor.
+
+    Returns:
+        A program that returns None after the actor's `on_stopped`. It raises `RuntimeError` if the
+        actor belongs to another system.
+
+    Raises:
+        TypeError: If *ref* is not an `ActorRef`.
+    """
+    a_ref("free_join", ref)
+    return Join(ref)
+
+
+def free_watch(ref: ActorRef[Any]) -> Program[None]:
+    """Watch another actor: the watching actor receives `Terminated` when the other has stopped.
+
+    The watching actor is the one that runs the program. `Terminated` is a message and arrives once,
+    whatever the reason for the stop. A restart of the watched actor does not count as a stop. If
+    the watched actor has already stopped, or never existed, `Terminated` arrives at once. The watch
+    continues after a restart of the watching actor.
+
+    Args:
+        ref: The other actor.
+
+    Returns:
+        A program that returns None at once. It raises `RuntimeError` outside of an actor (use
+        `free_join` there), `ValueError` if *ref* is the actor itself, and `TypeError` if the actor
+        has no handler for `Terminated`.
+
+    Raises:
+        TypeError: If *ref* is not an `ActorRef`.
+    """
+    a_ref("free_watch", ref)
+    return Watch(ref)
+
+
+def free_unwatch(ref: ActorRef[Any]) -> Program[None]:
+    """Stop watching another actor.
+
+    Args:
+        ref: The other actor. If it is not watched, nothing changes.
+
+    Returns:
+        A program that returns None. A `Terminated` that is already in the mailbox is not handled
+        either, unless it was stashed.
+
+    Raises:
+        TypeError: If *ref* is not an `ActorRef`.
+    """
+    a_ref("free_unwatch", ref)
+    return Unwatch(ref)
+
+
+def free_spawn(
+    actor: Callable[[], Actor[M]],
+    name: str | None = None,
+    **options: Unpack[SpawnOptions],
+) -> Program[ActorRef[M]]:
+    """Start an actor as a child of the actor that runs the program, or else of the system.
+
+    Args:
+        actor: The actor's class, or a function without arguments that returns an actor.
+        name: Name among its siblings; None derives it from the class's name.
+        options: How the actor runs; see `SpawnOptions`.
+
+    Returns:
+        A program that returns the actor's ref after its `on_started`. If the name is taken, or the
+        start raises an exception, the program raises it as a defect.
+
+    Raises:
+        TypeError: If *actor* cannot be called, or is an instance, or an option has a wrong type.
+        ValueError: If *name* is empty or contains a slash or `#`, or an option has an invalid
+            value.
+    """
+    check_spawn("free_spawn", actor, name)
+    return Spawn(actor, name, props("free_spawn", options))
+
+
+def free_lookup(path: str) -> Program[ActorRef[Any], ActorNotFound]:
+    """Find a running actor by its path.
+
+    Args:
+        path: Path within the system, such as `/shop/till`; or in another process, such as
+            `redis://host/shop/till`.
+
+    Returns:
+        A program that returns the ref, or fails with `ActorNotFound`.
+
+    Raises:
+        ValueError: If *path* is not a path.
+    """
+    is_text = isinstance(path, str)  # pyright: ignore[reportUnnecessaryIsInstance]
+    if not is_text or not (path.startswith("/") or remote_address(path)):
+        msg = f"free_lookup: path must look like '/shop/till', got {quoted(path)}"
+        raise ValueError(msg)
+    return Lookup(path)
+
+
+def free_self() -> Program[ActorRef[Any]]:
+    """Return the ref of the actor that runs the program, or of the run itself.
+
+    Returns:
+        A program that returns a ref.
+    """
+    return Self()

@@ -1,0 +1,299 @@
+"""`gather`, `traverse` and `never`, and the nodes of all concurrent programs.
+
+Branches start in the order in which they are written, and each runs until it first waits. If a
+combinator ends early, it interrupts its other branches at once, and waits for their end before it
+returns. This is structured concurrency, as in Trio's nurseries and ZIO's parallel operators.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, overload
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import A_co, E_co, F_co, Program
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from effactor.programs._exits import Exit
+
+A = TypeVar("A")
+B = TypeVar("B")
+E = TypeVar("E")
+F = TypeVar("F")
+
+Mode = Literal["fail_fast", "collect"]
+
+
+# Not slots: in Python 3.11 `Quorum[int](...)` fails for frozen generics with slots.
+@dataclass(frozen=True)
+class Quorum(Generic[A_co, E_co]):
+    """The result of `at_least`: enough programs have succeeded.
+
+    Attributes:
+        succeeded: The results of the successful programs, in the order of the programs.
+        failed: The failures until then, in the same order.
+    """
+
+    succeeded: tuple[A_co, ...]
+    failed: tuple[E_co, ...]
+
+
+@final
+class Zip(Program[A_co, E_co, F_co]):
+    """Run *programs* concurrently and return the tuple of their results."""
+
+    __slots__ = ("programs",)
+
+    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
+        """Store the programs."""
+        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+
+
+@final
+class Gather(Program[A_co, E_co, F_co]):
+    """Run *programs* concurrently, at most *concurrency* at a time, and return a list."""
+
+    __slots__ = ("concurrency", "mode", "programs")
+
+    def __init__(
+        self, programs: tuple[Program[Any, Any, Any], ...], concurrency: int | None, mode: Mode
+    ) -> None:
+        """Store the fields."""
+        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+        self.concurrency: int | None = concurrency
+        self.mode: Mode = mode
+
+
+@final
+class Traverse(Program[A_co, E_co, F_co]):
+    """Run the program that *function* returns for each item, and return a list."""
+
+    __slots__ = ("concurrency", "function", "items", "mode")
+
+    def __init__(
+        self,
+        items: tuple[Any, ...],
+        function: Callable[[Any], Program[Any, Any, Any]],
+        concurrency: int | None,
+        mode: Mode,
+    ) -> None:
+        """Store the fields."""
+        self.items: tuple[Any, ...] = items
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+        self.concurrency: int | None = concurrency
+        self.mode: Mode = mode
+
+
+@final
+class Race(Program[A_co, E_co, F_co]):
+    """Run *programs* concurrently and return the first result or failure."""
+
+    __slots__ = ("programs",)
+
+    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
+        """Store the programs."""
+        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+
+
+@final
+class FirstSuccess(Program[A_co, E_co, F_co]):
+    """Run *programs* concurrently and return the first successful result."""
+
+    __slots__ = ("programs",)
+
+    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
+        """Store the programs."""
+        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+
+
+@final
+class AtLeast(Program[A_co, E_co, F_co]):
+    """Run *programs* concurrently until *needed* of them have succeeded."""
+
+    __slots__ = ("needed", "programs")
+
+    def __init__(self, needed: int, programs: tuple[Program[Any, Any, Any], ...]) -> None:
+        """Store the fields."""
+        self.needed: int = needed
+        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+
+
+@final
+class Forever(InternalOperation[Never]):
+    """Wait without an end."""
+
+    __slots__ = ()
+
+    @override
+    def describe(self) -> str:
+        return "wait without an end"
+
+
+def check_programs(where: str, programs: tuple[Any, ...]) -> None:
+    """Check that the arguments are programs.
+
+    Args:
+        where: The name of the calling function, for the error.
+        programs: The value to check.
+
+    Raises:
+        TypeError: If no program is given, or an argument is not a program.
+    """
+    if not programs:
+        msg = f"{where}: expected at least one program"
+        raise TypeError(msg)
+    if isinstance(programs[0], list | tuple):
+        msg = f"{where}: expected programs as separate arguments, got a collection; write *programs"
+        raise TypeError(msg)
+    structure.all_programs(where, "programs", programs)
+
+
+def collected(where: str, argument: str, values: Any) -> tuple[Any, ...]:
+    """Return the values of an iterable.
+
+    Args:
+        where: The name of the calling function, for the error.
+        argument: The argument's name.
+        values: The value to check.
+
+    Returns:
+        The values.
+
+    Raises:
+        TypeError: If it is not an iterable, or a single program.
+    """
+    if structure.is_program(values):
+        hint = f"write {where}([p, q])" if argument == "programs" else "put it into a list"
+        msg = f"{where}: {argument} must be an iterable, got one Program; {hint}"
+        raise TypeError(msg)
+    try:
+        iterator = iter(values)
+    except TypeError:
+        msg = f"{where}: {argument} must be an iterable, got {quoted(values)}"
+        raise TypeError(msg) from None
+    return tuple(iterator)
+
+
+def check_concurrency(where: str, concurrency: object) -> None:
+    """Check the argument `concurrency`.
+
+    Args:
+        where: The name of the calling function, for the error.
+        concurrency: The value to check.
+
+    Raises:
+        TypeError: If it is neither None nor an integer.
+        ValueError: If it is less than 1.
+    """
+    if concurrency is not None:
+        count(where, "concurrency", concurrency, hint="; use None for no limit")
+
+
+def _check_mode(where: str, mode: object) -> None:
+    if mode not in ("fail_fast", "collect"):  # no set: it may be unhashable
+        msg = f'{where}: mode must be "fail_fast" or "collect", got {quoted(mode)}'
+        raise ValueError(msg)
+
+
+@overload
+def gather(
+    programs: Iterable[Program[A, E, F]],
+    concurrency: int | None = None,
+    *,
+    mode: Literal["fail_fast"] = "fail_fast",
+) -> Program[list[A], E, F]: ...
+@overload
+def gather(
+    programs: Iterable[Program[A, E, F]],
+    concurrency: int | None = None,
+    *,
+    mode: Literal["collect"],
+) -> Program[list[Exit[A, E]], Never, F]: ...
+def gather(
+    programs: Iterable[Program[Any, Any, Any]],
+    concurrency: int | None = None,
+    *,
+    mode: Mode = "fail_fast",
+) -> Program[list[Any], Any, Any]:
+    """Run programs concurrently and return the list of their results, in input order.
+
+    Args:
+        programs: The programs. They start in this order.
+        concurrency: The maximum number of programs that run at the same time; None for no limit.
+        mode: `"fail_fast"` interrupts the other programs at the first failure or defect, and ends
+            with it. `"collect"` runs all programs to their end and returns an `Exit` for each.
+
+    Returns:
+        A program that returns the list.
+
+    Raises:
+        TypeError: If *programs* are not programs, or *concurrency* is not an integer.
+        ValueError: If *concurrency* is less than 1, or *mode* is unknown.
+    """
+    made = collected("gather", "programs", programs)
+    structure.all_programs("gather", "programs", made)
+    check_concurrency("gather", concurrency)
+    _check_mode("gather", mode)
+    return Gather(made, concurrency, mode)
+
+
+@overload
+def traverse(
+    items: Iterable[A],
+    function: Callable[[A], Program[B, E, F]],
+    concurrency: int | None = None,
+    *,
+    mode: Literal["fail_fast"] = "fail_fast",
+) -> Program[list[B], E, F]: ...
+@overload
+def traverse(
+    items: Iterable[A],
+    function: Callable[[A], Program[B, E, F]],
+    concurrency: int | None = None,
+    *,
+    mode: Literal["collect"],
+) -> Program[list[Exit[B, E]], Never, F]: ...
+def traverse(
+    items: Iterable[Any],
+    function: Callable[[Any], Program[Any, Any, Any]],
+    concurrency: int | None = None,
+    *,
+    mode: Mode = "fail_fast",
+) -> Program[list[Any], Any, Any]:
+    """Run a program for each item concurrently and return the list of results.
+
+    Args:
+        items: Any values. The iterable is read at once, before the program runs.
+        function: Called with an item when its program can start; returns the program.
+        concurrency: The maximum number of programs that run at the same time; None for no limit.
+        mode: As in `gather`.
+
+    Returns:
+        A program that returns the list, in the order of the items.
+
+    Raises:
+        TypeError: If *items* is not an iterable, *function* is not a function, or *concurrency* is
+            not an integer.
+        ValueError: If *concurrency* is less than 1, or *mode* is unknown.
+    """
+    made = collected("traverse", "items", items)
+    structure.a_function("traverse", "function", function, "a program for an item")
+    check_concurrency("traverse", concurrency)
+    _check_mode("traverse", mode)
+    return Traverse(made, function, concurrency, mode)
+
+
+def never() -> Program[Never]:
+    """Wait without an end, until an interrupt.
+
+    Returns:
+        A program that never returns and never fails. `race(p, never())` is `p`.
+    """
+    return Forever()

@@ -1,0 +1,773 @@
+"""`Program`: the free monad over operations, and its basic nodes.
+
+A program is a tree of nodes. `bind` creates a node on the heap and no stack frame, so chains of a
+million steps need no recursion (Bjarnason, "Stackless Scala with Free Monads", 2012). Operations
+are nodes. Combinators such as `catch`, `ensure`, `handle` and `named` are nodes, too, so that tools
+can show them before the program runs.
+
+Nodes are classes with slots, not frozen dataclasses, because they are three times as fast to
+create. Do not assign to their fields.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._arguments import number
+from effactor._quoting import quoted
+from effactor.programs._returns_interfaces import Applied, Container, ResultLikeProgram, swapped
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from returns.result import Result
+
+    from effactor.errors import Timeout
+    from effactor.programs._exits import Exit
+    from effactor.programs._fork import Fiber
+    from effactor.schedules._schedule import Schedule
+
+A = TypeVar("A")
+B = TypeVar("B")
+E = TypeVar("E")
+E2 = TypeVar("E2")
+F2 = TypeVar("F2")
+A_co = TypeVar("A_co", covariant=True)
+E_co = TypeVar("E_co", covariant=True, default=Never)
+F_co = TypeVar("F_co", covariant=True, default=Never)
+X = TypeVar("X", bound=BaseException)
+X2 = TypeVar("X2", bound=BaseException)
+X3 = TypeVar("X3", bound=BaseException)
+
+
+class Step(Generic[E_co, F_co]):
+    """The value that a do-block yields. Only `Program.__iter__` creates it.
+
+    So `yield program` instead of `yield from program` is a type error.
+    """
+
+    __slots__ = ()
+
+    def __step__(self) -> tuple[E_co, F_co]:
+        """Carry the parameters for the type checker."""
+        raise NotImplementedError
+
+
+class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
+    """A workflow as a value: it returns an `A`, may fail with an `E`, and needs the effects `F`.
+
+    Building a program does nothing. Interpreters run it on live actors, simulate it or draw it. A
+    program can run many times. Two programs are equal if they have the same structure.
+    """
+
+    __slots__ = ()
+
+    @override
+    def map(self, function: Callable[[A_co], B]) -> Program[B, E_co, F_co]:
+        """Apply a function to the result.
+
+        Args:
+            function: Called with the result; returns the new result.
+
+        Returns:
+            A program that returns the new result.
+        """
+        return Map(self, function)
+
+    @override
+    def bind(  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
+        self, function: Callable[[A_co], Program[B, E2, F2]]
+    ) -> Program[B, E_co | E2, F_co | F2]:
+        """Continue with another program that depends on the result.
+
+        Args:
+            function: Called with the result; returns the program to run next.
+
+        Returns:
+            A program that returns the result of the second program.
+        """
+        return FlatMap(self, function)
+
+    def flatMap(
+        self, function: Callable[[A_co], Program[B, E2, F2]]
+    ) -> Program[B, E_co | E2, F_co | F2]:
+        """The same as `bind`."""
+        return FlatMap(self, function)
+
+    @override
+    def bind_result(self, function: Callable[[A_co], Result[B, E2]]) -> Program[B, E_co | E2, F_co]:
+        """Apply a function that returns a `Result` of `returns`.
+
+        Args:
+            function: Called with the result; returns `Success(new_result)` or `Failure(failure)`.
+
+        Returns:
+            A program that returns the new result or fails with the failure. If the function returns
+            anything else, the program raises TypeError.
+
+        Raises:
+            TypeError: If *function* is not a function.
+        """
+        structure.a_function("bind_result", "function", function, "a Result")
+        return FlatMap(self, ResultOf(function))
+
+    def then(self, following: Program[B, E2, F2]) -> Program[B, E_co | E2, F_co | F2]:
+        """Run *following* after this program, and ignore this program's result.
+
+        Args:
+            following: The program to run next.
+
+        Returns:
+            A program that returns the result of *following*.
+        """
+        return FlatMap(self, Always(following))
+
+    def tap(
+        self, function: Callable[[A_co], Program[Any, E2, F2]]
+    ) -> Program[A_co, E_co | E2, F_co | F2]:
+        """Run another program with the result, and keep the result.
+
+        Args:
+            function: Called with the result; returns a program, whose result is ignored.
+
+        Returns:
+            A program that returns the result of this program.
+        """
+        return FlatMap(self, Tap(function))
+
+    @override
+    def apply(  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
+        self, container: Program[Callable[[A_co], B], E2, F2]
+    ) -> Program[B, E_co | E2, F_co | F2]:
+        """Call a function, the result of another program, with the result of this program.
+
+        Args:
+            container: A program that returns the function. It runs after this program.
+
+        Returns:
+            A program that returns the result of the function.
+
+        Raises:
+            TypeError: If *container* is not a program.
+        """
+        return FlatMap(self, Applied(container))
+
+    @override
+    def alt(self, function: Callable[[E_co], E2]) -> Program[A_co, E2, F_co]:
+        """Apply a function to the failure. `map_error` is the same.
+
+        Args:
+            function: Called with the failure; returns the new failure.
+
+        Returns:
+            A program that fails with the new failure if this program fails.
+        """
+        return Lash(self, FailWith(function))
+
+    def map_error(self, function: Callable[[E_co], E2]) -> Program[A_co, E2, F_co]:
+        """Change the failure. The library `returns` names this method `alt`.
+
+        Args:
+            function: Called with the failure; returns the new failure.
+
+        Returns:
+            A program that fails with the new failure if this program fails.
+        """
+        return Lash(self, FailWith(function))
+
+    @override
+    def lash(  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
+        self, function: Callable[[E_co], Program[B, E2, F2]]
+    ) -> Program[A_co | B, E2, F_co | F2]:
+        """Recover from every failure. `recover_with` is the same.
+
+        Args:
+            function: Called with the failure; returns the program to run instead.
+
+        Returns:
+            A program that returns the result of this program or of the recovery.
+        """
+        return Lash(self, function)
+
+    def recover_with(
+        self, function: Callable[[E_co], Program[B, E2, F2]]
+    ) -> Program[A_co | B, E2, F_co | F2]:
+        """Recover from every failure. The library `returns` names this method `lash`.
+
+        Defects and interrupts are not failures: the function is not called for them.
+
+        Args:
+            function: Called with the failure; returns the program to run instead.
+
+        Returns:
+            A program that returns the result of this program or of the recovery.
+        """
+        return Lash(self, function)
+
+    def or_else(self, other: Program[B, E2, F2]) -> Program[A_co | B, E2, F_co | F2]:
+        """Run *other* if this program fails, but not after defects and interrupts.
+
+        Args:
+            other: Runs after any failure; to look at the failure, use `recover_with` or `catch`.
+
+        Returns:
+            A program that returns the result of this program or of *other*.
+
+        Raises:
+            TypeError: If *other* is not a program.
+        """
+        return Lash(self, Always(structure.a_program("or_else", "other", other)))
+
+    @override
+    def swap(self) -> Program[E_co, A_co, F_co]:
+        """Swap result and failure.
+
+        Returns:
+            A program that returns this program's failure, or fails with this program's result.
+        """
+        return self.attempt().bind_result(swapped)
+
+    def attempt(self) -> Program[Result[A_co, E_co], Never, F_co]:
+        """Return the result or failure as a `Result` of `returns`.
+
+        Returns:
+            A program that returns `Success(result)` or `Failure(failure)` and cannot fail. Defects
+            and interrupts are not caught.
+        """
+        return Attempt(self)
+
+    def exit(self) -> Program[Exit[A_co, E_co], Never, F_co]:
+        """Return how this program ended: success, failure, defect or interrupt.
+
+        Returns:
+            A program that returns `Succeeded`, `FailedWith`, `Died` or `Interrupted`. It does not
+            stop an interrupt of the whole run.
+        """
+        return ExitOf(self)
+
+    # One parameter a class: mypy would join the classes of `*defects` to a common base.
+    @overload
+    def refine(self, defect: type[X], /) -> Program[A_co, E_co | X, F_co]: ...
+    @overload
+    def refine(
+        self, defect: type[X], defect2: type[X2], /
+    ) -> Program[A_co, E_co | X | X2, F_co]: ...
+    @overload
+    def refine(
+        self, defect: type[X], defect2: type[X2], defect3: type[X3], /
+    ) -> Program[A_co, E_co | X | X2 | X3, F_co]: ...
+    @overload
+    def refine(self, *defects: type[X]) -> Program[A_co, E_co | X, F_co]: ...
+    def refine(self, *defects: type[Any]) -> Program[A_co, Any, F_co]:
+        """Turn exceptions of the given classes into failures.
+
+        Args:
+            defects: Exception classes.
+
+        Returns:
+            A program that fails with these exceptions instead of raising them as defects. Type
+            checkers infer the exact types of up to three classes. For more, call `refine` again.
+
+        Raises:
+            TypeError: If no class is given, or one is not an exception class.
+        """
+        return Refine(self, structure.exception_classes("refine", defects))
+
+    def ensure(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
+        """Always run *finalizer* when this program ends, exactly once.
+
+        Args:
+            finalizer: Runs after success, failure, defect and interrupt. It cannot be interrupted.
+
+        Returns:
+            A program with the same result, which ends after the finaliser.
+        """
+        return Ensure(self, structure.a_program("ensure", "finalizer", finalizer))
+
+    def on_interrupt(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
+        """Run *finalizer* only if this program is interrupted.
+
+        Args:
+            finalizer: Runs once, before outer finalisers. It cannot be interrupted.
+
+        Returns:
+            A program with the same result.
+
+        Raises:
+            TypeError: If *finalizer* is not a program.
+        """
+        return OnInterrupt(self, structure.a_program("on_interrupt", "finalizer", finalizer))
+
+    def uninterruptible(self) -> Program[A_co, E_co, F_co]:
+        """Delay interrupts until this program has ended.
+
+        Returns:
+            A program with the same result. An interrupt during the program takes effect right after
+            its end.
+        """
+        return Uninterruptible(self)
+
+    def timeout(self, seconds: float) -> Program[A_co, E_co | Timeout, F_co]:
+        """Interrupt this program after a time limit.
+
+        Args:
+            seconds: The time limit, at least 0.
+
+        Returns:
+            A program with the same result. After *seconds* it interrupts this program, waits until
+            its finalisers have run, and fails with `Timeout`.
+
+        Raises:
+            TypeError: If *seconds* is not a number.
+            ValueError: If it is negative or not finite.
+        """
+        return TimedOut(self, number("timeout", "seconds", seconds))
+
+    def deadline(self, seconds: float) -> Program[A_co, E_co | Timeout, F_co]:
+        """Interrupt this program after a time limit, which also applies to all its asks.
+
+        It works like `timeout`, and also passes the time limit on: asks in forks, and asks of the
+        actors that handle this program's asks, fail with `AskTimeout` after the limit. The limit
+        does not apply to acquisitions, finalisers and uninterruptible programs. For nested
+        deadlines, the earliest applies.
+
+        Args:
+            seconds: The time limit, at least 0.
+
+        Returns:
+            A program with the same result, or one that fails with `Timeout`.
+
+        Raises:
+            TypeError: If *seconds* is not a number.
+            ValueError: If it is negative or not finite.
+        """
+        return Deadline(self, number("deadline", "seconds", seconds))
+
+    def fork(self) -> Program[Fiber[A_co, E_co], Never, F_co]:
+        """Start this program in the background.
+
+        Returns:
+            A program that returns a `Fiber` to `join`, `wait` for or `interrupt`. The fork belongs
+            to the nearest scope: `scoped`, a branch of `gather` and the like, another fork, or the
+            run. At the end of the scope, a running fork is interrupted. `join` reports the fork's
+            failure. If no program joins a fork that raised a defect, the scope raises the defect at
+            its end.
+        """
+        return Fork(self)
+
+    def retry(self, schedule: Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
+        """Run this program again after each failure, until it succeeds or *schedule* ends.
+
+        Args:
+            schedule: A schedule, or the maximum number of retries without a delay, as in
+                `recurs(number)`. Its times count from the start of the first run.
+
+        Returns:
+            A program that returns the first successful result, or fails with the last failure.
+            Defects and interrupts are not retried; `.refine(OSError)` turns a defect into a
+            failure.
+
+        Raises:
+            TypeError: If *schedule* is neither a schedule nor a whole number.
+            ValueError: If it is a negative number.
+        """
+        return Retry(self, retries.checked_schedule("retry", schedule))
+
+    def repeat(self, schedule: Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
+        """Run this program again after each result, until it fails or *schedule* ends.
+
+        Args:
+            schedule: A schedule, or the number of repetitions without a delay, as in
+                `recurs(number)`. Its times count from the start of the first run.
+
+        Returns:
+            A program that returns the last result, or fails with the first failure.
+
+        Raises:
+            TypeError: If *schedule* is neither a schedule nor a whole number.
+            ValueError: If it is a negative number.
+        """
+        return Repeat(self, retries.checked_schedule("repeat", schedule))
+
+    def delayed(self, seconds: float) -> Program[A_co, E_co, F_co]:
+        """Run this program after a delay.
+
+        Args:
+            seconds: The delay, at least 0.
+
+        Returns:
+            A program with the same result.
+
+        Raises:
+            TypeError: If *seconds* is not a number.
+            ValueError: If it is negative or not finite.
+        """
+        return Delayed(self, number("delayed", "seconds", seconds))
+
+    def pipe(self, function: Callable[[Program[A_co, E_co, F_co]], B]) -> B:
+        """Apply *function* to this program: `p.pipe(f)` is `f(p)`.
+
+        Args:
+            function: Called now, with this program.
+
+        Returns:
+            The result of the function.
+        """
+        return function(self)
+
+    def named(self, name: str) -> Program[A_co, E_co, F_co]:
+        """Give this program a name that traces, drawings and errors show.
+
+        Args:
+            name: A non-empty string.
+
+        Returns:
+            A program with the same behaviour.
+
+        Raises:
+            TypeError: If the name is not a string.
+            ValueError: If it is empty.
+        """
+        if not isinstance(name, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = f'named: name must be a string, as in named("checkout"), got {quoted(name)}'
+            raise TypeError(msg)
+        if not name:
+            msg = "named: name must not be empty"
+            raise ValueError(msg)
+        return Named(self, name)
+
+    # `Any` where nothing is known, not `Never`: else `Fold.collect` and the like find no
+    # type for the program they begin with.
+    @override
+    @classmethod
+    def from_value(cls, inner_value: A) -> Program[A, Any, Any]:
+        """The same as `pure`, for functions of `returns`."""
+        return Pure(inner_value)
+
+    @override
+    @classmethod
+    def from_failure(cls, inner_value: E) -> Program[Any, E, Any]:
+        """The same as `fail`, for functions of `returns`."""
+        return Fail(inner_value)
+
+    @override
+    @classmethod
+    def from_result(cls, inner_value: Result[A, E]) -> Program[A, E, Any]:
+        """The same as `from_result`, for functions of `returns`."""
+        return from_result(inner_value)
+
+    def __bool__(self) -> bool:
+        """Raise TypeError, because the result is unknown before the program runs."""
+        msg = (
+            "a Program has no truth value before it runs: "
+            'get its result first, as in "if (yield from program):"'
+        )
+        raise TypeError(msg)
+
+    def __iter__(self) -> Generator[Step[E_co, F_co], Any, A_co]:
+        """Support `result = yield from program` in a do-block."""
+        # The engine, not the caller, receives `self`; it sends the answer back.
+        return (yield self)  # type: ignore[misc, no-any-return]  # pyright: ignore[reportReturnType]
+
+    def __await__(self) -> Generator[Never, Never, A_co]:
+        """Raise TypeError, because a program is not awaitable."""
+        # Being awaitable for the type checker has a second use: mypy's
+        # unused-awaitable then reports a program that was made and dropped.
+        msg = (
+            "a Program is a value and does nothing by itself: "
+            'use "yield from" inside @program, or "await system.run_free(...)"'
+        )
+        raise TypeError(msg)
+
+    @override
+    def __repr__(self) -> str:
+        return structure.render(self)
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        if not structure.is_program(other):
+            return NotImplemented
+        return structure.equal(self, other)
+
+    @override
+    def __hash__(self) -> int:
+        return structure.structural_hash(self)
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return structure.rebuild, (structure.flatten(self),)
+
+    def __copy__(self) -> Program[A_co, E_co, F_co]:
+        """Return the program itself, because it is immutable."""
+        return self
+
+    def __deepcopy__(self, memo: object) -> Program[A_co, E_co, F_co]:
+        """Return the program itself, because it is immutable."""
+        return self
+
+
+structure.node_base(Program)
+
+
+@final
+class Pure(Program[A_co]):
+    """A program that returns a given value."""
+
+    __slots__ = ("value",)
+
+    def __init__(self, value: A_co) -> None:
+        """Store the result."""
+        self.value: A_co = value
+
+
+@final
+class Fail(Program[Never, E_co]):
+    """A program that fails with a given failure."""
+
+    __slots__ = ("error",)
+
+    def __init__(self, error: E_co) -> None:
+        """Store the failure."""
+        self.error: E_co = error
+
+
+@final
+class FlatMap(Program[A_co, E_co, F_co]):
+    """Run *source*, then the program that *function* returns for its result."""
+
+    __slots__ = ("function", "source")
+
+    # The type in between is existential, which Python cannot spell: hence Any.
+    def __init__(
+        self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
+    ) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+
+
+@final
+class Map(Program[A_co, E_co, F_co]):
+    """Run *source* and apply *function* to its result."""
+
+    __slots__ = ("function", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], function: Callable[[Any], Any]) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.function: Callable[[Any], Any] = function
+
+
+@final
+class Lash(Program[A_co, E_co, F_co]):
+    """Run *source*. If it fails, run the program that *function* returns for the failure."""
+
+    __slots__ = ("function", "source")
+
+    def __init__(
+        self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
+    ) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+
+
+@final
+class Catch(Program[A_co, E_co, F_co]):
+    """Run *source*; recover with *function* from failures of the given *classes*."""
+
+    __slots__ = ("classes", "function", "source")
+
+    def __init__(
+        self,
+        source: Program[Any, Any, Any],
+        classes: tuple[type[Any], ...],
+        function: Callable[[Any], Program[Any, Any, Any]],
+    ) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.classes: tuple[type[Any], ...] = classes
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+
+
+@final
+class Attempt(Program[A_co, E_co, F_co]):
+    """Run *source* and return `Success` or `Failure`."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Program[Any, Any, Any]) -> None:
+        """Store the source."""
+        self.source: Program[Any, Any, Any] = source
+
+
+@final
+class ExitOf(Program[A_co, E_co, F_co]):
+    """Run *source* and return its `Exit`."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Program[Any, Any, Any]) -> None:
+        """Store the source."""
+        self.source: Program[Any, Any, Any] = source
+
+
+@final
+class Refine(Program[A_co, E_co, F_co]):
+    """Run *source*; its defects of the given *classes* are failures."""
+
+    __slots__ = ("classes", "source")
+
+    def __init__(
+        self, source: Program[Any, Any, Any], classes: tuple[type[BaseException], ...]
+    ) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.classes: tuple[type[BaseException], ...] = classes
+
+
+@final
+class Named(Program[A_co, E_co, F_co]):
+    """Run *source* under a *name*."""
+
+    __slots__ = ("name", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], name: str) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.name: str = name
+
+
+@final
+class Handle(Program[A_co, E_co, F_co]):
+    """Run *source* with the effect handlers in *table*."""
+
+    __slots__ = ("source", "table")
+
+    def __init__(
+        self,
+        source: Program[Any, Any, Any],
+        table: tuple[tuple[type[Any], Callable[[Any], Any]], ...],
+    ) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.table: tuple[tuple[type[Any], Callable[[Any], Any]], ...] = table
+
+
+class Composite(Program[A_co, E_co, F_co]):
+    """Base class of nodes that expand to a program of simpler nodes when they run.
+
+    So drawings can show them, and an interpreter can implement them directly.
+    """
+
+    __slots__ = ()
+
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        """Return the program of simpler nodes.
+
+        Returns:
+            A new program at each call. It must depend only on the node's fields.
+        """
+        raise NotImplementedError
+
+
+@final
+class Block(Program[A_co, E_co, F_co]):
+    """A do-block: a generator function and its arguments."""
+
+    __slots__ = ("args", "function", "kwargs")
+
+    def __init__(
+        self,
+        function: Callable[..., Generator[Any, Any, Any]],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+    ) -> None:
+        """Store the fields."""
+        self.function: Callable[..., Generator[Any, Any, Any]] = function
+        self.args: tuple[Any, ...] = args
+        self.kwargs: dict[str, Any] = kwargs
+
+
+# The functions below are classes so that chains made with `then`, `tap` and `map_error`
+# compare, hash and pickle by what they hold.
+
+
+class Always(structure.FunctionValue):
+    """The function that returns *program* for any result."""
+
+    __slots__ = ("program",)
+
+    def __init__(self, program: Program[Any, Any, Any]) -> None:
+        """Store the program."""
+        self.program: Program[Any, Any, Any] = structure.a_program("then", "following", program)
+
+    def __call__(self, _answer: object) -> Program[Any, Any, Any]:
+        """Return the program."""
+        return self.program
+
+
+class Tap(structure.FunctionValue):
+    """The function that runs *function*'s program and keeps the result."""
+
+    __slots__ = ("function",)
+
+    def __init__(self, function: Callable[[Any], Program[Any, Any, Any]]) -> None:
+        """Store the function."""
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+
+    def __call__(self, answer: Any) -> Program[Any, Any, Any]:
+        """Return the program for this result."""
+        return FlatMap(self.function(answer), Always(Pure(answer)))
+
+
+class FailWith(structure.FunctionValue):
+    """The function that fails with what *function* makes of the failure."""
+
+    __slots__ = ("function",)
+
+    def __init__(self, function: Callable[[Any], Any]) -> None:
+        """Store the function."""
+        self.function: Callable[[Any], Any] = function
+
+    def __call__(self, failure: Any) -> Program[Any, Any, Any]:
+        """Return the new failure."""
+        return Fail(self.function(failure))
+
+
+def pure(value: A) -> Program[A]:
+    """Create a program that only returns *value*.
+
+    Args:
+        value: Any object.
+
+    Returns:
+        The program.
+    """
+    return Pure(value)
+
+
+def fail(error: E) -> Program[Never, E]:
+    """Create a program that fails with *error*.
+
+    Args:
+        error: An exception or any other value. `run_free` wraps a failure that is not an exception
+            in `Failed`.
+
+    Returns:
+        The program. In a do-block write `return (yield from fail(...))`, so that type checkers know
+        that the block ends here.
+    """
+    return Fail(error)
+
+
+# At the end, because these modules need `Program`; see the package's `__init__`.
+import effactor.programs._retries as retries  # noqa: E402
+from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
+from effactor.programs._fork import Fork  # noqa: E402
+from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
+from effactor.programs._retries import Delayed, Repeat, Retry  # noqa: E402
+from effactor.programs._timeouts import Deadline, TimedOut  # noqa: E402

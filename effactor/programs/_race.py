@@ -1,0 +1,177 @@
+"""`race`: run programs concurrently and return the first result or failure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Never, overload
+
+from typing_extensions import TypeVar
+
+from effactor.programs._parallel import Race, check_programs
+
+if TYPE_CHECKING:
+    from effactor.programs._program import Program
+
+A = TypeVar("A")
+E = TypeVar("E")
+F = TypeVar("F")
+A1 = TypeVar("A1")
+A2 = TypeVar("A2")
+A3 = TypeVar("A3")
+A4 = TypeVar("A4")
+A5 = TypeVar("A5")
+E1 = TypeVar("E1")
+E2 = TypeVar("E2")
+E3 = TypeVar("E3")
+E4 = TypeVar("E4")
+E5 = TypeVar("E5")
+F1 = TypeVar("F1")
+F2 = TypeVar("F2")
+F3 = TypeVar("F3")
+F4 = TypeVar("F4")
+F5 = TypeVar("F5")
+
+
+# For each number of programs up to five there are four overloads: with and without
+# failures, with and without effects. They write `Never` where there are none, because
+# pyright infers Unknown for a union in which all are `Never`. Programs with neither match
+# all four, and the first counts. Each program has type variables of its own, because mypy
+# joins those of `*programs` to a common base; it does so for six programs and more.
+@overload
+def race(
+    p: Program[A1],
+    q: Program[A2],
+    /,
+) -> Program[A1 | A2]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    /,
+) -> Program[A1 | A2, E1 | E2]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    /,
+) -> Program[A1 | A2, Never, F1 | F2]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    /,
+) -> Program[A1 | A2, E1 | E2, F1 | F2]: ...
+@overload
+def race(
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3],
+    /,
+) -> Program[A1 | A2 | A3]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    /,
+) -> Program[A1 | A2 | A3, E1 | E2 | E3]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    /,
+) -> Program[A1 | A2 | A3, Never, F1 | F2 | F3]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    /,
+) -> Program[A1 | A2 | A3, E1 | E2 | E3, F1 | F2 | F3]: ...
+@overload
+def race(
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3],
+    s: Program[A4],
+    /,
+) -> Program[A1 | A2 | A3 | A4]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, Never, F1 | F2 | F3 | F4]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
+@overload
+def race(
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3],
+    s: Program[A4],
+    t: Program[A5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    t: Program[A5, E5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    t: Program[A5, Never, F5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    t: Program[A5, E5, F5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def race(*programs: Program[A, E, F]) -> Program[A, E, F]: ...
+def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
+    """Run programs concurrently and return the first result or failure.
+
+    Args:
+        programs: The programs. They start in this order. If one ends without waiting, the programs
+            after it do not start.
+
+    Returns:
+        A program that ends with the result, failure or defect of the program that ended first. It
+        first interrupts the others and waits for their end. To ignore failures, use
+        `first_success`.
+
+    Raises:
+        TypeError: If no program is given, or an argument is not a program.
+    """
+    check_programs("race", programs)
+    return Race(programs)

@@ -1,0 +1,234 @@
+"""`free_ask_stream` and `Replies`: streamed replies."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
+
+from returns.maybe import Maybe, Some
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, waiting_time
+from effactor._quoting import quoted
+from effactor.programs._arguments import a_ref, check_options
+from effactor.programs._do import Do, program
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import E_co, Program
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef
+    from effactor.errors import AskFailed
+
+B = TypeVar("B")
+E = TypeVar("E")
+E2 = TypeVar("E2")
+M = TypeVar("M")
+T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+
+CREDITS = 16
+"""The default number of items that a handler produces in advance."""
+
+
+@final
+class AskStream(Operation[R_co, E_co]):
+    """Send a message to an actor, and return the `Replies` of its handler.
+
+    `free_ask_stream` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for each item. None uses the system's default timeout.
+        credits: The maximum number of items that the handler produces in advance.
+        options: Headers, priority and the like, or None.
+    """
+
+    __slots__ = ("credits", "message", "options", "ref", "time_limit")
+
+    def __init__(
+        self,
+        ref: ActorRef[Any],
+        message: Any,
+        time_limit: float | None,
+        ahead: int,
+        options: SendOptions | None,
+    ) -> None:
+        """Keep all; *time_limit* is in seconds."""
+        self.ref: ActorRef[Any] = ref
+        self.message: Any = message
+        self.time_limit: float | None = time_limit
+        self.credits: int = ahead
+        self.options: SendOptions | None = options
+
+    @override
+    def describe(self) -> str:
+        return f"ask {self.ref.path} {quoted(self.message)} for a stream"
+
+
+@final
+class NextReply(Operation[R_co, E_co]):
+    """Wait for the next item of a stream of replies."""
+
+    __slots__ = ("replies",)
+
+    def __init__(self, replies: Replies[Any, Any]) -> None:
+        """Store the stream."""
+        self.replies: Replies[Any, Any] = replies
+
+    @override
+    def describe(self) -> str:
+        return f"next item of {quoted(self.replies)}"
+
+
+@final
+class CloseReplies(Operation[None]):
+    """Close a stream of replies."""
+
+    __slots__ = ("replies",)
+
+    def __init__(self, replies: Replies[Any, Any]) -> None:
+        """Store the stream."""
+        self.replies: Replies[Any, Any] = replies
+
+    @override
+    def describe(self) -> str:
+        return f"close {quoted(self.replies)}"
+
+
+@final
+class Replies(Generic[T_co, E_co]):
+    """A streamed reply: the items that a handler yields for one ask.
+
+    The stream is closed at the end of the scope of the program. Closing it early stops the handler
+    at once.
+
+    Attributes:
+        ref: The actor that was asked.
+        message: The message.
+        stream: The interpreter's own object for the stream.
+    """
+
+    __slots__ = ("message", "ref", "stream")
+
+    def __init__(self, ref: ActorRef[Any], message: Any, stream: Any) -> None:
+        """Store the fields."""
+        self.ref: ActorRef[Any] = ref
+        self.message: Any = message
+        self.stream: Any = stream
+
+    def next(self) -> Program[Maybe[T_co], AskFailed | E_co]:
+        """Wait for the next item.
+
+        Returns:
+            A program that returns `Some(item)`, or `Nothing` after the last item. It fails like an
+            ask, after the earlier items.
+        """
+        return NextReply(self)
+
+    def close(self) -> Program[None]:
+        """Close the stream, and stop its handler at once if it is still running.
+
+        Returns:
+            A program that returns None. A second call has no effect.
+        """
+        return CloseReplies(self)
+
+    @program
+    def for_each(
+        self, function: Callable[[T_co], Program[Any, E2]]
+    ) -> Do[int, AskFailed | E_co | E2]:
+        """Run a program for every item, one after another.
+
+        Args:
+            function: Called with an item; returns the program.
+
+        Returns:
+            A program that returns the number of items.
+        """
+        items = 0
+        while True:
+            item = yield from self.next()
+            if not isinstance(item, Some):
+                return items
+            yield from function(item.unwrap())
+            items += 1
+
+    @program
+    def to_list(self) -> Do[list[T_co], AskFailed | E_co]:
+        """Collect all items in a list.
+
+        Returns:
+            A program that returns the list.
+        """
+        items: list[T_co] = []
+        while True:
+            item = yield from self.next()
+            if not isinstance(item, Some):
+                return items
+            items.append(item.unwrap())
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Replies of {self.ref.path} to {quoted(self.message)}>"
+
+    @override
+    def __reduce__(self) -> Never:
+        msg = f"{self!r} cannot be pickled, because it runs in this process; send its items instead"
+        raise TypeError(msg)
+
+
+@overload
+def free_ask_stream(
+    ref: ActorRef[M],
+    message: Query[M, list[T], E],
+    *,
+    timeout: float | None = None,
+    credits: int = CREDITS,
+    options: SendOptions | None = None,
+) -> Program[Replies[T, E], AskFailed]: ...
+@overload
+def free_ask_stream(
+    ref: ActorRef[M],
+    message: M,
+    *,
+    timeout: float | None = None,
+    credits: int = CREDITS,
+    options: SendOptions | None = None,
+) -> Program[Replies[Any, Any], AskFailed]: ...
+def free_ask_stream(
+    ref: ActorRef[Any],
+    message: Any,
+    *,
+    timeout: float | None = None,
+    credits: int = CREDITS,  # noqa: A002 - the field's word
+    options: SendOptions | None = None,
+) -> Program[Any, Any]:
+    """Ask an actor whose handler is an async generator, and stream its reply.
+
+    The handler produces at most *credits* items in advance, and then waits.
+
+    Args:
+        ref: The actor.
+        message: The message; a `Message[list[T]]` types the items as `T`. If the handler is not an
+            async generator, the stream has one item, its reply.
+        timeout: Seconds to wait for each item. None uses the system's default timeout.
+            `math.inf` waits without a limit.
+        credits: The maximum number of items that the handler produces in advance.
+        options: Headers, priority and the like, or None.
+
+    Returns:
+        A program that returns the `Replies` at once.
+
+    Raises:
+        TypeError: If an argument has a wrong type.
+        ValueError: If *credits* is below 1, or *timeout* is negative or NaN.
+    """
+    a_ref("free_ask_stream", ref)
+    waiting_time("free_ask_stream", timeout)
+    if options is not None:
+        check_options("free_ask_stream", options)
+    return AskStream(ref, message, timeout, count("free_ask_stream", "credits", credits), options)

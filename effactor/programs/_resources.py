@@ -1,0 +1,251 @@
+"""Resources: `bracket`, `acquire_release`, `scoped` and finalisers.
+
+As in ZIO, finalisers run in reverse order of acquisition. Each runs exactly once, after success,
+failure, defect and interrupt, and cannot be interrupted.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Never, final, overload
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import A_co, Composite, E_co, F_co, FlatMap, Program, Pure
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+A = TypeVar("A")
+B = TypeVar("B")
+E = TypeVar("E")
+E2 = TypeVar("E2")
+F = TypeVar("F")
+F2 = TypeVar("F2")
+F3 = TypeVar("F3")
+
+
+@final
+class Ensure(Program[A_co, E_co, F_co]):
+    """Run *source*, then *finalizer*, however the source ended."""
+
+    __slots__ = ("finalizer", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.finalizer: Program[Any, Any, Any] = finalizer
+
+
+@final
+class OnInterrupt(Program[A_co, E_co, F_co]):
+    """Run *source*, and *finalizer* only if the source is interrupted."""
+
+    __slots__ = ("finalizer", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.finalizer: Program[Any, Any, Any] = finalizer
+
+
+@final
+class Uninterruptible(Program[A_co, E_co, F_co]):
+    """Run *source*. An interrupt takes effect only after its end."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Program[Any, Any, Any]) -> None:
+        """Store the source."""
+        self.source: Program[Any, Any, Any] = source
+
+
+@final
+class Bracket(Program[A_co, E_co, F_co]):
+    """Run *acquire*, then *use* with its result, then always *release*.
+
+    With *interruptible*, an interrupt may end *acquire* while it waits. After *acquire* has
+    returned, *release* always runs. This requires an *acquire* of one operation.
+    """
+
+    __slots__ = ("acquire", "interruptible", "release", "use")
+
+    def __init__(
+        self,
+        acquire: Program[Any, Any, Any],
+        use: Callable[[Any], Program[Any, Any, Any]],
+        release: Callable[[Any], Program[Any, Any, Any]],
+        interruptible: bool = False,  # noqa: FBT001, FBT002 - a node's field
+    ) -> None:
+        """Store the fields."""
+        self.acquire: Program[Any, Any, Any] = acquire
+        self.use: Callable[[Any], Program[Any, Any, Any]] = use
+        self.release: Callable[[Any], Program[Any, Any, Any]] = release
+        self.interruptible: bool = interruptible
+
+
+@final
+class Scoped(Program[A_co, E_co, F_co]):
+    """Run *source* in a scope of its own."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Program[Any, Any, Any]) -> None:
+        """Store the source."""
+        self.source: Program[Any, Any, Any] = source
+
+
+@final
+class AcquireRelease(Composite[A_co, E_co, F_co]):
+    """Run *acquire*, and run *release* with its result when the scope ends."""
+
+    __slots__ = ("acquire", "release")
+
+    def __init__(
+        self, acquire: Program[Any, Any, Any], release: Callable[[Any], Program[Any, Any, Any]]
+    ) -> None:
+        """Store the fields."""
+        self.acquire: Program[Any, Any, Any] = acquire
+        self.release: Callable[[Any], Program[Any, Any, Any]] = release
+
+    @override
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        """Register the release before an interrupt can come in between."""
+        return Uninterruptible(FlatMap(self.acquire, Releasing(self.release)))
+
+
+class Releasing(structure.FunctionValue):
+    """The function that leaves the release of its argument to the scope."""
+
+    __slots__ = ("release",)
+
+    def __init__(self, release: Callable[[Any], Program[Any, Any, Any]]) -> None:
+        """Store the function."""
+        self.release: Callable[[Any], Program[Any, Any, Any]] = release
+
+    def __call__(self, resource: Any) -> Program[Any, Any, Any]:
+        """Return the program for this resource."""
+        return Finalize(resource, FlatMap(Pure(resource), self.release))
+
+
+@final
+class Finalize(InternalOperation[A_co]):
+    """Register *finalizer* to run when the scope ends, and return *value*."""
+
+    __slots__ = ("finalizer", "value")
+
+    def __init__(self, value: Any, finalizer: Program[Any, Any, Any]) -> None:
+        """Store the fields."""
+        self.value: Any = value
+        self.finalizer: Program[Any, Any, Any] = finalizer
+
+    @override
+    def describe(self) -> str:
+        return "register a finaliser with the scope"
+
+
+# Without the overloads that spell `Never` out, pyright infers Unknown for a union of
+# which no member is known to fail, or to perform an effect. The second and the third
+# overlap where nothing fails and nothing is performed; the first has taken that.
+@overload
+def bracket(
+    acquire: Program[A],
+    use: Callable[[A], Program[B]],
+    release: Callable[[A], Program[Any]],
+) -> Program[B]: ...
+@overload
+def bracket(  # type: ignore[overload-overlap]
+    acquire: Program[A, E],
+    use: Callable[[A], Program[B, E2]],
+    release: Callable[[A], Program[Any]],
+) -> Program[B, E | E2]: ...
+@overload
+def bracket(
+    acquire: Program[A, Never, F],
+    use: Callable[[A], Program[B, Never, F2]],
+    release: Callable[[A], Program[Any, Never, F3]],
+) -> Program[B, Never, F | F2 | F3]: ...
+@overload
+def bracket(
+    acquire: Program[A, E, F],
+    use: Callable[[A], Program[B, E2, F2]],
+    release: Callable[[A], Program[Any, Never, F3]],
+) -> Program[B, E | E2, F | F2 | F3]: ...
+def bracket(
+    acquire: Program[A, Any, Any],
+    use: Callable[[A], Program[Any, Any, Any]],
+    release: Callable[[A], Program[Any, Any, Any]],
+) -> Program[Any, Any, Any]:
+    """Acquire a resource, use it, and always release it.
+
+    Args:
+        acquire: A program that returns the resource. It cannot be interrupted. If it fails,
+            *release* does not run.
+        use: Called with the resource; returns a program, which may be interrupted.
+        release: Called with the resource after success, failure, defect or interrupt of the use.
+            Its program runs exactly once, cannot be interrupted and must not fail. To handle
+            failures in it, use for example `free_ask(...).attempt()`.
+
+    Returns:
+        A program that ends with the result, failure or defect of the use, after the release.
+
+    Raises:
+        TypeError: If *acquire* is not a program, or another argument is not a function.
+    """
+    source = structure.a_program("bracket", "acquire", acquire)
+    structure.a_function("bracket", "use", use, "a program that uses the resource")
+    structure.a_function("bracket", "release", release, "a program that releases the resource")
+    return Bracket(source, use, release)
+
+
+def scoped(program: Program[A, E, F]) -> Program[A, E, F]:
+    """Run a program in its own scope.
+
+    At the end of the scope, forks that are still running are interrupted and awaited. Then
+    resources of `acquire_release` are released, and actors that the program spawned are stopped, in
+    reverse order. Runs, forks and the branches of `gather`, `race` and the like also have their own
+    scopes, but only `scoped` stops actors. A do-block has no scope.
+
+    Args:
+        program: Any program.
+
+    Returns:
+        A program with the same result, which ends after its scope.
+
+    Raises:
+        TypeError: If *program* is not a program.
+    """
+    return Scoped(structure.a_program("scoped", "program", program))
+
+
+@overload
+def acquire_release(
+    acquire: Program[A, E], release: Callable[[A], Program[Any]]
+) -> Program[A, E]: ...
+@overload
+def acquire_release(
+    acquire: Program[A, E, F], release: Callable[[A], Program[Any, Never, F2]]
+) -> Program[A, E, F | F2]: ...
+def acquire_release(
+    acquire: Program[A, Any, Any], release: Callable[[A], Program[Any, Any, Any]]
+) -> Program[A, Any, Any]:
+    """Acquire a resource that is released when the scope ends.
+
+    Args:
+        acquire: A program that returns the resource. It cannot be interrupted. If it fails,
+            *release* does not run.
+        release: Called with the resource when the nearest `scoped`, branch, fork or run
+            ends. Its program runs exactly once and cannot be interrupted.
+
+    Returns:
+        A program that returns the resource.
+
+    Raises:
+        TypeError: If *acquire* is not a program, or *release* is not a function.
+    """
+    source = structure.a_program("acquire_release", "acquire", acquire)
+    structure.a_function(
+        "acquire_release", "release", release, "a program that releases the resource"
+    )
+    return AcquireRelease(source, release)

@@ -1,0 +1,223 @@
+"""Operations that send a message to an actor: ask and tell."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, final, overload
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._arguments import waiting_time
+from effactor._quoting import quoted
+from effactor.programs._arguments import a_ref, check_options, is_callable
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import E_co, Program
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef
+    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.errors import AskFailed
+
+
+E = TypeVar("E")
+In = TypeVar("In")
+M = TypeVar("M")
+Out = TypeVar("Out")
+R = TypeVar("R")
+
+
+@final
+class Ask(Operation[R_co, E_co]):
+    """Send a message to an actor and return its reply.
+
+    `free_ask` creates it for a ref.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
+        options: Headers, priority and the like, or None.
+    """
+
+    # Not "timeout", which is a method of every program.
+    __slots__ = ("message", "options", "ref", "time_limit")
+
+    def __init__(
+        self,
+        ref: ActorRef[Any],
+        message: Any,
+        time_limit: float | None,
+        options: SendOptions | None = None,
+    ) -> None:
+        """Keep all; *time_limit* is in seconds."""
+        self.ref: ActorRef[Any] = ref
+        self.message: Any = message
+        self.time_limit: float | None = time_limit
+        self.options: SendOptions | None = options
+
+    @override
+    def describe(self) -> str:
+        return f"ask {self.ref.path} {quoted(self.message)}"
+
+
+@final
+class AskEphemeral(Operation[R_co, E_co]):
+    """Start an actor for one message, return its reply, and end when the actor has stopped.
+
+    `free_ask` creates it for an actor class. It is not an `Ask`, because it has no ref.
+
+    Attributes:
+        actor: The actor class or factory.
+        message: The message.
+        time_limit: Seconds to wait for the start and the reply. None uses the default timeout.
+        options: Headers, priority and the like, or None.
+        name: The actor's name, or None for a generated name.
+    """
+
+    __slots__ = ("actor", "message", "name", "options", "time_limit")
+
+    def __init__(
+        self,
+        actor: Callable[[], Actor[Any]],
+        message: Any,
+        time_limit: float | None,
+        options: SendOptions | None = None,
+        name: str | None = None,
+    ) -> None:
+        """Keep all; *time_limit*, in seconds, is for its start and the reply together."""
+        self.actor: Callable[[], Actor[Any]] = actor
+        self.message: Any = message
+        self.time_limit: float | None = time_limit
+        self.options: SendOptions | None = options
+        self.name: str | None = name
+
+    @override
+    def describe(self) -> str:
+        return f"ask a new {structure.function_name(self.actor)} {quoted(self.message)}"
+
+
+@final
+class Tell(Operation[None]):
+    """Send a message to an actor.
+
+    `free_tell` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        options: Headers, priority and the like, or None.
+    """
+
+    __slots__ = ("message", "options", "ref")
+
+    def __init__(
+        self, ref: ActorRef[Any], message: Any, options: SendOptions | None = None
+    ) -> None:
+        """Store the fields."""
+        self.ref: ActorRef[Any] = ref
+        self.message: Any = message
+        self.options: SendOptions | None = options
+
+    @override
+    def describe(self) -> str:
+        return f"tell {self.ref.path} {quoted(self.message)}"
+
+
+# A message may declare a reply or not: the overloads overlap, and the first wins.
+@overload
+def free_ask(  # type: ignore[overload-overlap]
+    target: ActorRef[M] | Callable[[], Actor[M]],
+    message: Query[M, R, E],
+    *,
+    timeout: float | None = None,
+    options: SendOptions | None = None,
+) -> Program[R, AskFailed | E]: ...
+
+
+@overload
+def free_ask(
+    target: ActorRef[Assignment[In, Out]] | Callable[[], Actor[Assignment[In, Out]]],
+    message: Task[In],
+    *,
+    timeout: float | None = None,
+    options: SendOptions | None = None,
+) -> Program[TaskResult[Out], AskFailed]: ...
+
+
+@overload
+def free_ask(
+    target: ActorRef[M] | Callable[[], Actor[M]],
+    message: M,
+    *,
+    timeout: float | None = None,
+    options: SendOptions | None = None,
+) -> Program[Any, AskFailed]: ...
+
+
+def free_ask(
+    target: Any,
+    message: Any,
+    *,
+    timeout: float | None = None,
+    options: SendOptions | None = None,
+) -> Program[Any, Any]:
+    """Send a message to an actor and return its reply.
+
+    If *target* is an actor class or factory, a new *ephemeral* actor handles this one message. It
+    stops before the program continues. It is a child of the actor that runs the program, or else of
+    the system. If it fails, it is not restarted.
+
+    Args:
+        target: The actor's ref, or an actor class or factory.
+        message: The message. A `Message[R, E]` types the reply and the failures;
+            for any other object the reply is `Any`.
+        timeout: Seconds to wait for the reply, including the `on_started` of an ephemeral actor.
+            None uses the system's default timeout. `math.inf` waits without a limit.
+        options: Headers, priority and the like, or None.
+
+    Returns:
+        A program that returns the reply. It fails with a failure that the message declares, or with
+        an `AskFailed`: for example `AskTimeout`, `ActorStopped`, `Unhandled`, or `HandlerFailed` if
+        the handler raised another exception.
+
+    Raises:
+        TypeError: If an argument has a wrong type.
+        ValueError: If *timeout* is negative or NaN.
+    """
+    lives = not is_callable(target)
+    if lives:
+        a_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
+    if timeout is not None:
+        waiting_time("free_ask", timeout)
+    if options is not None:
+        check_options("free_ask", options)
+    if lives:
+        return Ask(target, message, timeout, options)
+    return AskEphemeral(target, message, timeout, options)
+
+
+def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = None) -> Program[None]:
+    """Send a message to an actor without waiting for a reply.
+
+    Args:
+        ref: The actor. If it has stopped, the message is a dead letter.
+        message: The message.
+        options: Headers, priority and the like, or None.
+
+    Returns:
+        A program that returns None when the message is in the mailbox. If the mailbox is full, the
+        program waits or raises `MailboxFull`, depending on the mailbox. `.refine(MailboxFull)`
+        turns this defect into a failure.
+
+    Raises:
+        TypeError: If *ref* is not an `ActorRef`, or *options* is not a `SendOptions`.
+    """
+    a_ref("free_tell", ref)
+    if options is not None:
+        check_options("free_tell", options)
+    return Tell(ref, message, options)

@@ -1,0 +1,242 @@
+"""`service` and `provide`: dependency injection for programs.
+
+`service(Database)` performs the effect `Needs[Database]`, and `provide(database)` is its handler.
+So the type of a program lists the services that it needs, and running it without one of them is a
+type error.
+"""
+
+from __future__ import annotations
+
+import inspect
+from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, overload
+
+from typing_extensions import TypeIs, TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._quoting import quoted
+from effactor.programs._effect import Effect, Perform
+from effactor.programs._handlers import Handling, Shared
+
+if TYPE_CHECKING:
+    from effactor.programs._program import Program
+
+S = TypeVar("S")
+S_co = TypeVar("S_co", covariant=True)
+S_contra = TypeVar("S_contra", contravariant=True)
+
+
+class Needs(Effect[Any], Generic[S_contra]):
+    """The effect of a program that needs a service of class `S`.
+
+    An instance of a subclass, such as `Postgres`, can provide a `Database`. So type checkers accept
+    a `Needs[Database]` as a `Needs[Postgres]`.
+
+    Attributes:
+        service: The class.
+    """
+
+    __slots__ = ("service",)
+
+    def __init__(self, service: type[Any]) -> None:
+        """Store the class."""
+        self.service: type[Any] = service
+
+    def __needs__(self, service: S_contra) -> None:
+        """Carry the type for the checkers; never called."""
+        raise NotImplementedError
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        if not is_need(other):
+            return NotImplemented
+        return self.service is other.service
+
+    @override
+    def __hash__(self) -> int:
+        return hash((Needs, self.service))
+
+    @override
+    def __repr__(self) -> str:
+        return f"Needs({self.service.__name__})"
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Needs, (self.service,)
+
+    @override
+    def __unhandled__(self) -> str:
+        name = self.service.__name__
+        return f"no implementation of {name}: wrap the program in provide({name}, implementation)"
+
+
+class AbstractClass(Protocol[S_co]):
+    """The type of an abstract class or a protocol, for which mypy does not accept `type[S]`."""
+
+    def __call__(self, *args: Any, **kwargs: Any) -> S_co:
+        """Carry the type of its instances."""
+        ...
+
+    def mro(self) -> list[type[Any]]:
+        """Tell it from a function."""
+        ...
+
+
+class Provided(Shared):
+    """The handler of `Needs` that has these *offers*: pairs of class and implementation.
+
+    The class is None where the implementation may stand for all that it is.
+    """
+
+    __slots__ = ("offers",)
+
+    def __init__(self, offers: tuple[tuple[type[Any] | None, Any], ...]) -> None:
+        """Keep the offers, best first."""
+        self.offers: tuple[tuple[type[Any] | None, Any], ...] = offers
+
+    @override
+    def __call__(self, effect: Needs[Any]) -> Any:
+        """Return the implementation, or pass the effect on to outer handlers."""
+        for cls, implementation in self.offers:
+            if _offers(cls, implementation, effect.service):
+                return implementation
+        further_out: Perform[Any, Any] = Perform(effect)
+        return further_out
+
+    @override
+    def joined(self, other: Provided) -> Provided:
+        """Put the other's offers behind these."""
+        for cls, implementation in self.offers:
+            for other_cls, behind in other.offers:
+                wanted = _class(other_cls, behind)
+                if _offers(cls, implementation, wanted):
+                    first, second = _class(cls, implementation).__name__, wanted.__name__
+                    msg = (
+                        f"handle: the {second} would never be used, because provide({first}) "
+                        f"before it also provides {second}: remove one of them, or nest them"
+                    )
+                    raise TypeError(msg)
+        return Provided(self.offers + other.offers)
+
+
+def _class(cls: type[Any] | None, implementation: Any) -> type[Any]:
+    """Return the class that an offer stands for."""
+    own: type[Any] = implementation.__class__
+    return own if cls is None else cls
+
+
+def _offers(cls: type[Any] | None, implementation: object, wanted: type[Any]) -> bool:
+    """Return whether an offered service can be used for *wanted*."""
+    if wanted in _class(cls, implementation).__mro__:
+        return True
+    try:
+        return isinstance(implementation, wanted) if cls is None else issubclass(cls, wanted)
+    except TypeError:  # a protocol that cannot be checked at run time: only by its name, then
+        return False
+
+
+def is_need(value: object) -> TypeIs[Needs[Any]]:
+    """Return whether *value* is a request for a service."""
+    return isinstance(value, Needs)
+
+
+def _service_class(where: str, service: Any) -> type[Any]:
+    """Return *service* if it is a class."""
+    if not inspect.isclass(service):
+        msg = f"{where}: service must be a class, got {quoted(service)}"
+        raise TypeError(msg)
+    return service
+
+
+# mypy does not take abstract classes and protocols for a `type[S]`, and pyright does
+# not see what calling an `AbstractClass` returns: each has the overload that it needs.
+@overload
+def service(service: type[S], /) -> Program[S, Never, Needs[S]]: ...
+@overload
+def service(service: AbstractClass[S], /) -> Program[S, Never, Needs[S]]: ...
+def service(service: Any, /) -> Any:
+    """Request a service, an object that the program needs. `provide` provides it.
+
+    Args:
+        service: The class of the service; it may be an abstract class or a protocol.
+
+    Returns:
+        A program that returns the implementation from the nearest matching `provide`. Its type
+        contains `Needs[...]` until there is a `provide`.
+
+    Raises:
+        TypeError: If *service* is not a class.
+    """
+    asked: Perform[Any, Any] = Perform(Needs(_service_class("service", service)))
+    return asked
+
+
+@overload
+def provide(implementation: S, /) -> Handling[Needs[S]]: ...
+@overload
+def provide(service: type[S], implementation: S, /) -> Handling[Needs[S]]: ...
+@overload
+def provide(service: AbstractClass[S], implementation: S, /) -> Handling[Needs[S]]: ...
+def provide(*given: Any) -> Any:
+    """Provide a service: `provide(database)(program)`.
+
+    `provide(database)` provides every class of which *database* is an instance. `provide(Database,
+    database)` provides only `Database` and its base classes. Use the second form if the type of the
+    variable differs from the class that the program requests, or if `Database` is a protocol
+    without `@runtime_checkable`.
+
+    The nearest matching `provide` is used. Each request returns the same object. To provide several
+    services, nest the calls, or write `handle(provide(database), provide(mailer),
+    on(Sql)(function))(program)`.
+
+    Args:
+        given: The implementation; or the class of the service and the implementation.
+
+    Returns:
+        A handler to call with the program. It removes the service from the program's type.
+
+    Raises:
+        TypeError: If the implementation is a program or a class, or not an instance of the given
+            class. `provide(Service, SomeClass)` allows a class as the implementation.
+    """
+    declared, implementation = _offer(given)
+    if structure.is_program(implementation):
+        msg = (
+            "provide: the implementation must be a value, got the program "
+            f"{quoted(implementation)}: run it first, as in connect().bind(lambda database: "
+            "provide(database)(program))"
+        )
+        raise TypeError(msg)
+    offering: Handling[Any] = Handling(((Needs, Provided(((declared, implementation),))),))
+    return offering
+
+
+def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
+    """Return the class and the implementation that `provide` was given."""
+    if len(given) == 1:
+        (implementation,) = given
+        if inspect.isclass(implementation):
+            name = implementation.__name__
+            msg = (
+                f"provide: got the class {name}: give an instance, or provide(service, {name}) "
+                "if the class itself is the implementation"
+            )
+            raise TypeError(msg)
+        return None, implementation
+    if len(given) != len(("service", "implementation")):
+        msg = (
+            f"provide: one implementation, or a class and its implementation, got {len(given)} "
+            "arguments; provide several services by nesting or in handle(provide(...), ...)"
+        )
+        raise TypeError(msg)
+    declared, implementation = _service_class("provide", given[0]), given[1]
+    try:
+        fits = isinstance(implementation, declared)
+    except TypeError:  # a protocol that cannot be checked at run time
+        fits = True
+    if not (fits or structure.is_program(implementation)):
+        msg = (
+            f"provide: implementation must be an instance of {declared.__name__}, "
+            f"got {quoted(implementation)}"
+        )
+        raise TypeError(msg)
+    return declared, implementation

@@ -1,0 +1,437 @@
+"""Repr, equality, hash and pickling of programs, without recursion.
+
+A program may be a million nodes deep; Python's own recursive protocols would
+overflow the stack. Everything here walks with an explicit stack. The checks of arguments
+that must be programs or functions are here, too.
+"""
+
+from __future__ import annotations
+
+import functools
+from types import CoroutineType
+from typing import TYPE_CHECKING, Any, TypeGuard
+
+from typing_extensions import TypeIs, TypeVar, override
+
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor.programs._program import Program
+
+P = TypeVar("P", bound="type[Any]")
+
+# How deep and how long a repr may get before it says "...".
+_REPR_DEPTH = 6
+_REPR_NODES = 60
+
+_base: list[type[Any]] = []
+
+
+def node_base(cls: P) -> P:
+    """Name the class of programs; structure cannot import it without a circle."""
+    _base.append(cls)
+    return cls
+
+
+def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:
+    """Return whether *value* is a program.
+
+    Args:
+        value: Any object.
+
+    Returns:
+        True for instances of `Program`.
+    """
+    return isinstance(value, _base[0])
+
+
+def a_program(where: str, argument: str, value: Any) -> Program[Any, Any, Any]:
+    """Return *value* if it is a program.
+
+    Args:
+        where: The name of the calling function, for the error.
+        argument: The argument's name.
+        value: The value to check.
+
+    Returns:
+        The program.
+
+    Raises:
+        TypeError: If the check fails.
+    """
+    if is_program(value):
+        return value
+    hint = " (call it: it is a function that returns a program)" if callable(value) else ""
+    if isinstance(value, CoroutineType):
+        value.close()  # it is never awaited, and Python would warn
+        hint = "; await a coroutine, and write ref.free_ask(...) and the like for a program"
+    msg = f"{where}: {argument} must be a Program, got {quoted(value)}{hint}"
+    raise TypeError(msg)
+
+
+def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
+    """Check that all values are programs.
+
+    Args:
+        where: The name of the calling function, for the error.
+        argument: The argument's name.
+        values: The value to check.
+
+    Raises:
+        TypeError: If one is something else.
+    """
+    for index, value in enumerate(values):
+        if not is_program(value):  # the usual case makes no text
+            _ = a_program(where, f"{argument}[{index}]", value)
+
+
+def a_function(where: str, argument: str, value: Any, result: str) -> None:
+    """Check that a value is callable.
+
+    Args:
+        where: The name of the calling function, for the error.
+        argument: The argument's name.
+        value: The value to check.
+        result: What it must return, in words.
+
+    Raises:
+        TypeError: If it cannot be called.
+    """
+    if is_program(value) or not callable(value):
+        msg = f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}"
+        raise TypeError(msg)
+
+
+def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseException], ...]:
+    """Return *classes* if all are exception classes and there is at least one.
+
+    Args:
+        where: The name of the calling function, for the error.
+        classes: The value to check.
+
+    Returns:
+        The classes.
+
+    Raises:
+        TypeError: If there is none, or one is something else.
+    """
+    if not classes:
+        msg = f"{where}: expected at least one exception class"
+        raise TypeError(msg)
+    for cls in classes:
+        if not (isinstance(cls, type) and issubclass(cls, BaseException)):
+            msg = f"{where}: {quoted(cls)} is not an exception class"
+            raise TypeError(msg)
+    return classes
+
+
+class FunctionValue:
+    """Base class of callable objects that are compared, hashed and pickled by their fields."""
+
+    __slots__ = ()
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        if type(self) is not type(other):
+            return NotImplemented
+        return equal(self, other)
+
+    @override
+    def __hash__(self) -> int:
+        return structural_hash(self)
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return rebuild, (flatten(self),)
+
+    @override
+    def __repr__(self) -> str:
+        return render(self)
+
+
+def _is_node(value: object) -> bool:
+    return isinstance(value, FunctionValue) or is_program(value)
+
+
+# What may hold programs inside a field: arguments, keyword arguments, and tuples in tuples. A
+# named tuple, or a dict with other keys, is the user's own value and stays whole.
+
+
+def _is_tuple(value: object) -> TypeIs[tuple[Any, ...]]:
+    return type(value) is tuple
+
+
+def _is_keywords(value: object) -> TypeGuard[dict[str, Any]]:
+    if type(value) is not dict:
+        return False
+    return all(type(key) is str for key in value)  # pyright: ignore[reportUnknownVariableType, reportUnknownArgumentType]
+
+
+# Remembered, because most of the classes above a node are interfaces without fields.
+@functools.cache
+def _slots(cls: type[Any]) -> tuple[str, ...]:
+    names: list[str] = []
+    for base in reversed(cls.__mro__):
+        names.extend(base.__dict__.get("__slots__", ()))
+    return tuple(sorted(names))
+
+
+def fields(node: object) -> tuple[tuple[str, Any], ...]:
+    """List a node's fields in a fixed order.
+
+    Args:
+        node: A program, or a function that is a value.
+
+    Returns:
+        Pairs of name and value, sorted by name.
+    """
+    cls: Any = type(node)  # `Any`, because to mypy a class is not hashable
+    return tuple((name, getattr(node, name)) for name in _slots(cls))
+
+
+def _parts(node: object) -> Iterator[Any]:
+    """Yield the fields, with tuples and dicts opened one level."""
+    for _, value in fields(node):
+        if _is_tuple(value):
+            # Tells `()` from 0: no leaf is a plain tuple.
+            yield tuple, len(value)
+            yield from value
+        elif _is_keywords(value):
+            yield dict, len(value)
+            for key in sorted(value):
+                yield key
+                yield value[key]
+        else:
+            yield value
+
+
+def equal(left: object, right: object) -> bool:
+    """Compare two nodes by structure.
+
+    Args:
+        left: A program.
+        right: Another.
+
+    Returns:
+        True if both have the same nodes with equal fields. Functions compare as
+        Python compares them, so two lambdas of the same text differ.
+    """
+    work: list[tuple[Any, Any]] = [(left, right)]
+    # A part that stands in many places is compared once, not once for each way to it.
+    compared: set[tuple[int, int]] = set()
+    while work:
+        a, b = work.pop()
+        if a is b:
+            continue
+        if _is_node(a) and _is_node(b):
+            if type(a) is not type(b):
+                return False
+            pair = id(a), id(b)
+            if pair in compared:
+                continue
+            compared.add(pair)
+            parts_a, parts_b = list(_parts(a)), list(_parts(b))
+            if len(parts_a) != len(parts_b):
+                return False
+            work.extend(zip(parts_a, parts_b, strict=True))
+        elif _is_tuple(a) and _is_tuple(b):
+            if len(a) != len(b):
+                return False
+            work.extend(zip(a, b, strict=True))
+        elif _is_node(a) or _is_node(b) or a != b:
+            return False
+    return True
+
+
+def structural_hash(node: object) -> int:
+    """Hash a node by structure.
+
+    Args:
+        node: A program whose leaves are hashable.
+
+    Returns:
+        Equal programs have equal hashes.
+
+    Raises:
+        TypeError: If a leaf, such as a list in a message, cannot be hashed.
+    """
+    # Children before parents, each once, in however many places it stands.
+    hashes: dict[int, int] = {}
+    work: list[object] = [node]
+    while work:
+        item = work[-1]
+        leaves = _leaves(item)
+        missing = [leaf for leaf in leaves if _is_node(leaf) and id(leaf) not in hashes]
+        if missing:
+            work.extend(missing)
+            continue
+        _ = work.pop()
+        inside = (hashes[id(leaf)] if _is_node(leaf) else leaf for leaf in leaves)
+        hashes[id(item)] = hash((type(item).__qualname__, *inside))
+    return hashes[id(node)]
+
+
+def _leaves(node: object) -> list[Any]:
+    """List what is in a node's fields, with tuples in tuples opened, each after its length."""
+    found: list[Any] = []
+    work = list(_parts(node))[::-1]
+    while work:
+        part = work.pop()
+        if _is_tuple(part):
+            found.append(len(part))
+            work.extend(reversed(part))
+        else:
+            found.append(part)
+    return found
+
+
+def flatten(root: object) -> list[tuple[Any, ...]]:
+    """List a tree's nodes, children before parents, for pickling.
+
+    Args:
+        root: A program.
+
+    Returns:
+        One entry a node: its class and its fields, in which a child is replaced
+        by a `Child` with its index in the list.
+    """
+    index: dict[int, int] = {}
+    entries: list[tuple[Any, ...]] = []
+    work: list[tuple[Any, bool]] = [(root, False)]
+    while work:
+        node, ready = work.pop()
+        if _is_tuple(node):
+            work.extend((part, False) for part in node if _is_node(part) or _is_tuple(part))
+            continue
+        if id(node) in index:
+            continue
+        if not ready:
+            work.append((node, True))
+            work.extend((part, False) for part in _parts(node) if _is_node(part) or _is_tuple(part))
+            continue
+        state = {name: _with_children(value, index) for name, value in fields(node)}
+        index[id(node)] = len(entries)
+        entries.append((node.__class__, state))
+    return entries
+
+
+class Child:
+    """Stands for the node at *index* of a flattened tree."""
+
+    __slots__ = ("index",)
+
+    def __init__(self, index: int) -> None:
+        """Store the index."""
+        self.index: int = index
+
+
+def _with_children(value: Any, index: dict[int, int]) -> Any:
+    if _is_keywords(value):
+        return {key: _with_child(inside, index) for key, inside in value.items()}
+    return _with_child(value, index)
+
+
+def _with_child(value: Any, index: dict[int, int]) -> Any:
+    if _is_node(value):
+        return Child(index[id(value)])
+    if _is_tuple(value):
+        return tuple(_with_child(inside, index) for inside in value)
+    return value
+
+
+def rebuild(entries: list[tuple[Any, ...]]) -> object:
+    """Build the tree that `flatten` listed.
+
+    Args:
+        entries: What `flatten` returned.
+
+    Returns:
+        The root.
+    """
+    nodes: list[Any] = []
+
+    def restored(value: Any) -> Any:
+        if type(value) is Child:
+            return nodes[value.index]
+        if _is_tuple(value):
+            return tuple(restored(inside) for inside in value)
+        return value
+
+    for cls, state in entries:
+        node = cls.__new__(cls)
+        for name, value in state.items():
+            if _is_keywords(value):
+                setattr(node, name, {key: restored(inside) for key, inside in value.items()})
+            else:
+                setattr(node, name, restored(value))
+        nodes.append(node)
+    return nodes[-1]
+
+
+def function_name(function: Any) -> str:
+    """Return the name of a function, for texts.
+
+    Args:
+        function: Any callable.
+
+    Returns:
+        Its qualified name, or its repr where it has none.
+    """
+    name = getattr(function, "__qualname__", None)
+    if name is None:
+        return quoted(function)
+    return str(name).replace("<locals>.", "")
+
+
+# What a message or an actor has that says nothing special of it.
+_UNSAID: list[Any] = [None]
+
+
+def unsaid(value: object) -> None:
+    """Leave a value of the fields `options` and `props` out of every text.
+
+    Args:
+        value: The value; the module that defines it calls this.
+    """
+    _UNSAID.append(value)
+
+
+def render(root: object) -> str:
+    """Write a node as an expression, cut where it gets deep or long.
+
+    Args:
+        root: A program.
+
+    Returns:
+        One line of text.
+    """
+    # The depth is bounded, so recursion is safe here.
+    budget = [_REPR_NODES]
+
+    def one(value: Any, depth: int) -> str:
+        if _is_tuple(value):
+            inside = ", ".join(one(part, depth) for part in value)
+            return f"({inside}{',' if len(value) == 1 else ''})"
+        if not _is_node(value):
+            return _leaf(value)
+        budget[0] -= 1
+        if depth >= _REPR_DEPTH or budget[0] <= 0:
+            return "..."
+        parts: list[str] = []
+        for name, content in fields(value):
+            if name in {"args", "kwargs"} and not content:
+                continue
+            if name in {"options", "props"} and content in _UNSAID:
+                continue
+            parts.append(f"{name}={one(content, depth + 1)}")
+        return f"{type(value).__name__}({', '.join(parts)})"
+
+    return one(root, 0)
+
+
+def _leaf(value: Any) -> str:
+    if callable(value) and not isinstance(value, type):
+        return function_name(value)
+    return quoted(value)

@@ -1,1 +1,0 @@
-"""The names of functions, for descriptions of flows and streams."""

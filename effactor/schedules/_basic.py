@@ -1,0 +1,213 @@
+"""The basic schedules: `recurs`, `spaced`, `fixed` and `exponential`."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Final
+
+from typing_extensions import override
+
+from effactor._arguments import count, number
+from effactor.schedules._schedule import Decision, Schedule
+
+LONGEST: Final = 1e9
+"""Seconds, about 32 years: a delay that grows without a cap grows no further."""
+
+SHORTEST: Final = 1e-6
+"""Seconds: clocks of programs (`free_now`) do not tell shorter intervals."""
+
+# Times are sums of delays, which rounding leaves a little before or after the multiple
+# that they were meant to reach. A part of an interval.
+_TOLERANCE: Final = 1e-6
+
+
+@dataclass(frozen=True, slots=True)
+class Recurs(Schedule[object]):
+    """Continue *n* times. The state counts down."""
+
+    n: int
+
+    @override
+    def begin(self) -> int:
+        return self.n
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision | None:
+        return Decision(0.0, state - 1) if state else None
+
+    @override
+    def __repr__(self) -> str:
+        return f"recurs({self.n})"
+
+
+@dataclass(frozen=True, slots=True)
+class Spaced(Schedule[object]):
+    """Continue after a constant delay. There is no state."""
+
+    seconds: float
+
+    @override
+    def begin(self) -> None:
+        return None
+
+    @override
+    def decide(self, state: None, given: object, elapsed: float, chance: float) -> Decision:
+        return Decision(float(self.seconds), None)
+
+    @override
+    def __repr__(self) -> str:
+        return f"spaced({self.seconds!r})"
+
+
+@dataclass(frozen=True, slots=True)
+class Fixed(Schedule[object]):
+    """Continue at the multiples of an interval. The state is the last multiple."""
+
+    seconds: float
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return True
+
+    @override
+    def begin(self) -> int:
+        return 0
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+        passed = elapsed / self.seconds
+        # If the multiple was not reached, an `|` had a round begin before: aim at it still.
+        if passed >= state - _TOLERANCE:
+            state = max(state + 1, math.ceil(passed - _TOLERANCE))
+        delay = state * self.seconds - elapsed
+        return Decision(delay if delay > self.seconds * _TOLERANCE else 0.0, state)
+
+    @override
+    def __repr__(self) -> str:
+        return f"fixed({self.seconds!r})"
+
+
+@dataclass(frozen=True, slots=True)
+class Exponential(Schedule[object]):
+    """Continue after delays that grow by a factor. The state counts them."""
+
+    base: float
+    factor: float
+    cap: float | None
+    jitter: float
+
+    @property
+    @override
+    def needs_chance(self) -> bool:
+        return self.jitter > 0
+
+    @override
+    def begin(self) -> int:
+        return 0
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+        cap = float(max(self.base, LONGEST) if self.cap is None else self.cap)
+        try:
+            delay = min(cap, self.base * float(self.factor) ** state)
+        except OverflowError:
+            delay = cap if self.base else 0.0
+        if self.jitter:
+            delay *= 1.0 - self.jitter * chance
+        return Decision(delay, state + 1)
+
+    @override
+    def __repr__(self) -> str:
+        parts = [repr(self.base)]
+        if self.factor != _FACTOR:
+            parts.append(f"factor={self.factor!r}")
+        if self.cap is not None:
+            parts.append(f"cap={self.cap!r}")
+        if self.jitter:
+            parts.append(f"jitter={self.jitter!r}")
+        return f"exponential({', '.join(parts)})"
+
+
+_FACTOR: Final = 2.0
+
+
+def recurs(n: int) -> Schedule[object]:
+    """Create a schedule that continues *n* times, without a delay.
+
+    Args:
+        n: The maximum number of retries, at least 0. With `recurs(3)` a program runs at most four
+            times.
+
+    Returns:
+        A schedule.
+
+    Raises:
+        TypeError: If *n* is not a whole number.
+        ValueError: If it is negative.
+    """
+    return Recurs(count("recurs", "n", n, 0, hint="; for no limit use spaced(0)"))
+
+
+def spaced(seconds: float) -> Schedule[object]:
+    """Create a schedule with a constant delay after the end of each run.
+
+    Args:
+        seconds: The delay, at least 0.
+
+    Returns:
+        A schedule without an end. Limit it with `spaced(5) & recurs(3)` or `spaced(5).up_to(60)`.
+
+    Raises:
+        TypeError: If *seconds* is not a number.
+        ValueError: If it is negative or not finite.
+    """
+    return Spaced(number("spaced", "seconds", seconds))
+
+
+def fixed(seconds: float) -> Schedule[object]:
+    """Create a schedule with a fixed rate: at multiples of *seconds* after the start.
+
+    If a run takes longer than the interval, the missed multiples are skipped.
+
+    Args:
+        seconds: The interval, at least a microsecond.
+
+    Returns:
+        A schedule.
+
+    Raises:
+        TypeError: If *seconds* is not a number.
+        ValueError: If it is below a microsecond or not finite.
+    """
+    return Fixed(number("fixed", "seconds", seconds, least=SHORTEST))
+
+
+def exponential(
+    base: float, factor: float = _FACTOR, cap: float | None = None, jitter: float = 0.0
+) -> Schedule[object]:
+    """Create a schedule with exponential back-off: `base`, `base * factor`, `base * factor**2` ...
+
+    Args:
+        base: The first delay in seconds, at least 0.
+        factor: The factor between two delays, at least 1.
+        cap: The longest delay in seconds, at least 0; None for about 32 years.
+        jitter: The maximum random reduction of each delay, as a fraction from 0 to 1. So programs
+            that failed together do not retry together. 1.0 is the "full jitter" of Marc Brooker,
+            "Exponential Backoff and Jitter" (AWS, 2015).
+
+    Returns:
+        A schedule.
+
+    Raises:
+        TypeError: If an argument is not a number.
+        ValueError: If a value is out of range.
+    """
+    where = "exponential"
+    return Exponential(
+        number(where, "base", base),
+        number(where, "factor", factor, kind="number", least=1),
+        None if cap is None else number(where, "cap", cap),
+        number(where, "jitter", jitter, kind="number", most=1),
+    )

@@ -1,0 +1,259 @@
+"""`Schedule`: decides after each run whether to run again, and after which delay.
+
+The operators follow ZIO and the `retry` package of Mark Hopkins and Edward Kmett. A schedule is a
+pure function: the interpreter passes the time and a random number to each decision. So delays can
+be listed without waiting.
+"""
+
+from __future__ import annotations
+
+import inspect
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, overload
+
+from typing_extensions import TypeVar
+
+import effactor.schedules._listing as listing
+from effactor._arguments import number
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+In_contra = TypeVar("In_contra", contravariant=True)
+In = TypeVar("In")
+
+
+class Decision(NamedTuple):
+    """A schedule's decision to continue.
+
+    Attributes:
+        delay: Seconds to wait before the next run, at least 0.
+        state: The state for the next decision.
+    """
+
+    delay: float
+    state: Any
+
+
+class Schedule(Generic[In_contra]):
+    """Decides after each run whether to run again, and after which delay.
+
+    In `retry` the schedule gets the failures, in `repeat` the results. `In` is their type. Most
+    schedules ignore them and have the type `Schedule[object]`. Schedules are immutable, and each
+    use starts from the beginning.
+
+    Combine schedules with `a & b`, `a | b`, `a.then(b)`, `a.while_(predicate)` and
+    `a.up_to(seconds)`. `delays()` lists the delays.
+
+    To write your own schedule, define `begin` and `decide` in a frozen subclass; only the state
+    changes. If the decisions depend on the time, a random number or the input, override the
+    properties `needs_time`, `needs_chance` and `needs_input`.
+    """
+
+    __slots__ = ()
+
+    # ------------------------------------------------------------ for interpreters
+
+    @property
+    def needs_time(self) -> bool:
+        """Whether decisions depend on `elapsed`."""
+        return False
+
+    @property
+    def needs_chance(self) -> bool:
+        """Whether decisions depend on `chance`."""
+        return False
+
+    @property
+    def needs_input(self) -> bool:
+        """Whether decisions depend on `given`."""
+        return False
+
+    def begin(self) -> Any:
+        """Return the initial state.
+
+        Returns:
+            The state.
+        """
+        raise NotImplementedError
+
+    def decide(
+        self, state: Any, given: In_contra, elapsed: float, chance: float
+    ) -> Decision | None:
+        """Decide after a run whether to continue, and when.
+
+        Args:
+            state: The state from `begin` or from the last decision.
+            given: The failure or result of the run.
+            elapsed: Seconds since the start of the first run. Any value if `needs_time` is false.
+            chance: A random number, at least 0 and below 1. Any value if `needs_chance` is false.
+
+        Returns:
+            The delay and the next state, or None to end.
+        """
+        raise NotImplementedError
+
+    # ------------------------------------------------------------ composition
+
+    # The classes of the results need this module, and load when the first is made.
+    #
+    # What the result can look at is what both can. Type checkers settle the parameter of
+    # `self` before they see the argument, hence an overload for when it is `object`, and
+    # for the operators a reflected one for when the right side's is the narrower.
+
+    @overload
+    def __and__(self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
+    @overload
+    def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
+    def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
+        """Continue while both schedules continue, after the longer delay."""
+        from effactor.schedules._combining import Both, combined
+
+        return combined(Both, self, other, "&")
+
+    def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
+        """Type `other & self`for type checkers."""
+        return a_schedule("&", "the left side", other) & self
+
+    @overload
+    def __or__(self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
+    @overload
+    def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
+    def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
+        """Continue while one of the schedules continues, after the shorter delay."""
+        from effactor.schedules._combining import Either, combined
+
+        return combined(Either, self, other, "|")
+
+    def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
+        """Type `other | self`for type checkers."""
+        return a_schedule("|", "the left side", other) | self
+
+    @overload
+    def then(self: Schedule[object], following: Schedule[In]) -> Schedule[In]: ...
+    @overload
+    def then(self: Schedule[In], following: Schedule[In]) -> Schedule[In]: ...
+    def then(self, following: Schedule[Any]) -> Schedule[Any]:
+        """Follow this schedule until it ends, then *following*.
+
+        Args:
+            following: The next schedule. Its times count from the end of this schedule.
+
+        Returns:
+            The combined schedule.
+
+        Raises:
+            TypeError: If *following* is not a schedule.
+        """
+        from effactor.schedules._combining import InTurn, combined
+
+        return combined(InTurn, self, following, "then", "following")
+
+    @overload
+    def while_(self: Schedule[object], predicate: Callable[[In], bool]) -> Schedule[In]: ...
+    @overload
+    def while_(self: Schedule[In], predicate: Callable[[In], bool]) -> Schedule[In]: ...
+    def while_(self, predicate: Callable[[Any], bool]) -> Schedule[Any]:
+        """Continue only while *predicate* returns true.
+
+        Args:
+            predicate: Called with each failure (for `retry`) or result (for `repeat`). The schedule
+                ends at the first false. An exception is a defect.
+
+        Returns:
+            The limited schedule.
+
+        Raises:
+            TypeError: If *predicate* cannot be called, or is a coroutine function.
+        """
+        if not callable(predicate):
+            msg = (
+                f"while_: predicate must be a function that returns a bool, got {quoted(predicate)}"
+            )
+            raise TypeError(msg)
+        if inspect.iscoroutinefunction(predicate):
+            name = getattr(predicate, "__qualname__", None) or quoted(predicate)
+            msg = f"while_: predicate must be a plain function, got the coroutine function {name}"
+            raise TypeError(msg)
+        from effactor.schedules._limiting import While
+
+        return While(self, predicate)
+
+    def up_to(self, seconds: float) -> Schedule[In_contra]:
+        """Continue only if the next run starts at most *seconds* after the start of the first run.
+
+        Args:
+            seconds: The time limit, at least 0.
+
+        Returns:
+            The limited schedule.
+
+        Raises:
+            TypeError: If *seconds* is not a number.
+            ValueError: If it is negative or not finite.
+        """
+        from effactor.schedules._limiting import UpTo
+
+        return UpTo(self, number("up_to", "seconds", seconds))
+
+    # ------------------------------------------------------------ to look at
+
+    def delays(
+        self: Schedule[In],
+        limit: int | None = None,
+        *,
+        inputs: Iterable[In] | None = None,
+        chance: float | Iterable[float] | None = None,
+        durations: float | Iterable[float] = 0.0,
+    ) -> list[float]:
+        """List the delays without waiting.
+
+        The list ends with the schedule, or with the shortest of *inputs*, *chance* and *durations*.
+
+        Args:
+            limit: The maximum number of delays. None lists all, up to 1,000.
+            inputs: The failure or result of each run; required with `while_`.
+            chance: Random numbers from 0 to 1, one for each delay, or one for all; required with a
+                jitter. 0.0 gives the longest delays.
+            durations: The duration of each run in seconds, or one number for all.
+
+        Returns:
+            The delays in seconds.
+
+        Raises:
+            ValueError: If there are too many delays, if *inputs* or *chance* are missing, or if a
+                number is out of range.
+            TypeError: If an argument is of another type.
+        """
+        return listing.delays(self, limit, inputs=inputs, chance=chance, durations=durations)
+
+    def __bool__(self) -> bool:
+        """Raise TypeError, because `a and b` would silently be `b`."""
+        msg = "a Schedule has no truth value: write a & b or a | b instead of a and b or a or b"
+        raise TypeError(msg)
+
+
+def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") -> Schedule[Any]:
+    """Return *value* if it is a schedule.
+
+    Args:
+        where: The function that received it, for the error.
+        argument: The argument's name.
+        value: What was given.
+        kind: What it may be, in words.
+
+    Returns:
+        The schedule.
+
+    Raises:
+        TypeError: If it is something else.
+    """
+    if isinstance(value, Schedule):
+        return value  # pyright: ignore[reportUnknownVariableType] - it may see anything
+    hint = ""
+    if isinstance(value, int) and not isinstance(value, bool):
+        hint = f"; write recurs({value})"
+    elif callable(value):
+        hint = "; call it: it is a function that returns a schedule"
+    msg = f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}"
+    raise TypeError(msg)

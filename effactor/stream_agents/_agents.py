@@ -1,0 +1,364 @@
+"""`StreamAgent`: an async function that handles a stream of events, and can reply to them."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import waiting_time
+from effactor._quoting import quoted
+from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
+from effactor.programs._environment import free_call
+from effactor.stream_agents._envelope import Envelope
+from effactor.stream_agents._functions import check_parameter, needs_order, types_of, yields
+from effactor.stream_agents._testing import TestedAgent
+from effactor.stream_agents._topics import AppTopic
+from effactor.streams._sources import stream_of
+from effactor.topics._codecs import Encoded
+from effactor.topics._topic import Topic
+from effactor.topics._topic import topic as named_topic
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+
+if TYPE_CHECKING:
+    from collections.abc import (
+        AsyncGenerator,
+        AsyncIterable,
+        AsyncIterator,
+        Awaitable,
+        Callable,
+        Coroutine,
+        Iterable,
+    )
+
+    from effactor.programs._program import Program
+    from effactor.stream_agents._intake import Intake
+    from effactor.stream_agents._streams import StreamT
+    from effactor.streams._stream import Stream
+    from effactor.topics._topic import Key
+    from effactor_interpreters.runtime.system.system import System
+
+V = TypeVar("V")
+R = TypeVar("R")
+
+_AT_ONCE: Final = 100
+"""How many asks of `map` and `join` wait for replies at the same time."""
+
+_SEEN_FOR: Final = 5.0
+"""Seconds for which a worker in another process is taken to be there still."""
+
+_IN_NO_WORKER: Final = "does not run in any worker; write await app.start()"
+
+
+@final
+class StreamAgent(Generic[V, R]):
+    """The agent that `@app.agent(...)` makes from a function.
+
+    Events have the type `V`, replies the type `R`.
+
+    Attributes:
+        name: Name of the agent.
+        group: Its consumer group: the id of the app and the name of the agent.
+        topic: The topic that it reads.
+        concurrency: Number of events that it handles at the same time in each process.
+    """
+
+    def __init__(
+        self,
+        function: Callable[[StreamT[V]], Any],
+        name: str,
+        topic: AppTopic[V],
+        concurrency: int,
+        sinks: tuple[Any, ...],
+    ) -> None:
+        """Define the agent."""
+        check_parameter(f"agent {name}", function)
+        self.function: Final = function
+        self.name: Final = name
+        self.group: Final = f"{topic.app.id}-{name}"
+        self.topic: Final = topic
+        self.concurrency: Final = concurrency
+        self.running: int = 0  # how many instances run in this process
+        self._seen = -_SEEN_FOR  # when another process was last known to run it
+        self.sinks: Final = [self._sink(sink) for sink in sinks]
+        if not yields(f"agent {name}", function) and sinks:
+            msg = (
+                f"agent {name}: the function never yields, so its sinks would receive nothing; "
+                "write `yield value`"
+            )
+            raise TypeError(msg)
+        what = needs_order(function) if concurrency > 1 else None
+        if what is not None:
+            msg = (
+                f"agent {name}: {what} needs events in order; write concurrency=1, and start more "
+                "workers"
+            )
+            raise ValueError(msg)
+        topic.serve(concurrency, types_of(function))
+
+    def _sink(self, sink: Any) -> Callable[[Intake, int, Any], Any]:
+        """Return the function that gives a sink what the agent yields for an event."""
+        to: Any = sink
+        if isinstance(sink, StreamAgent):
+            return lambda intake, event, value: to.reached(value).give(intake, event, value)
+        if isinstance(sink, AppTopic):
+            return to.give  # type: ignore[no-any-return]
+        if isinstance(sink, Topic):
+            return lambda intake, event, value: intake.publish(to, value, event=event)
+        if not callable(sink):
+            what = "a sink must be a function, a topic or an agent"
+            msg = f"agent {self.name}: {what}, got {quoted(sink)}"
+            raise TypeError(msg)
+        return lambda _intake, _event, value: to(value)
+
+    # ------------------------------------------------------------ one event
+
+    def cast(
+        self, value: V, *, key: Key | None = None, partition: int | None = None
+    ) -> Coroutine[Any, Any, None]:
+        """Send an event to the agent, without waiting for a reply.
+
+        The call returns when the broker has stored the event.
+
+        Args:
+            value: The event.
+            key: Key of the event. Events with the same key stay in order.
+            partition: Number of the partition, instead of a key.
+
+        Raises:
+            ActorStopped: If no worker runs the agent.
+            TypeError: If the event has the wrong type, or the key is neither a string nor an
+                integer.
+            ValueError: If there is no such partition, or the key belongs to another one.
+        """
+        return self._send(value, key, partition)
+
+    async def ask(
+        self,
+        value: V,
+        *,
+        key: Key | None = None,
+        partition: int | None = None,
+        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
+        correlation_id: str | None = None,
+        timeout: float | None = None,
+    ) -> R:
+        """Send an event to the agent, and wait for the reply.
+
+        The reply is the first value that the agent yields for the event.
+
+        Args:
+            value: The event.
+            key: See `cast`.
+            partition: See `cast`.
+            reply_to: Topic for the reply, which others can then read too; None for a topic of this
+                process.
+            correlation_id: Id of the event and its reply; None for a new id.
+            timeout: Seconds to wait for the reply; None for the app's `ask_timeout`.
+
+        Returns:
+            The reply. An exception of the agent is raised; from another process, it is a
+            `RuntimeError` with the same text.
+
+        Raises:
+            ActorStopped: If no worker runs the agent, or the app stops.
+            AskTimeout: If there is no reply within the timeout.
+            MessageDropped: If the agent sends no reply, for example because it filters out the
+                event.
+        """
+        try:
+            return await self._ask(value, key, partition, reply_to, correlation_id, timeout)
+        except HandlerFailed as failed:
+            raise failed.cause from None
+
+    async def send(
+        self,
+        key: Key | None = None,
+        value: Any = None,
+        partition: int | None = None,
+        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
+        correlation_id: str | None = None,
+    ) -> None:
+        """Send an event to the agent, and send the reply to another agent or topic.
+
+        The arguments are those of `ask`. The other agent receives the reply as an event.
+        """
+        message = value
+        if reply_to is not None:
+            message = Envelope(value, correlation_id or "", _name_of(reply_to))
+        await self._send(message, key, partition)
+
+    async def _send(self, message: Any, key: Key | None, partition: int | None) -> None:
+        if not self.running:
+            await self._look_elsewhere(message)
+        system = self.topic.app.connected().system
+        waits = self._publish(system, message, key, partition)
+        if waits is not None:
+            await waits
+        elif system.told >= MANY_TOLD:
+            await system.let_others_run()
+
+    def _publish(
+        self, system: System, message: Any, key: Key | None, partition: int | None
+    ) -> Awaitable[None] | None:
+        """Send an event, or one in an envelope; return what `Broker.publish` does."""
+        value = message.value if type(message) is Envelope else message
+        topic = self.topic if self.running else self.reached(value)
+        key = topic.key_of(value, key, partition)
+        # As `system.publish` does, in less time.
+        system.told += 1
+        return system.topics.broker.publish(topic.parts[0], message, key, None)
+
+    async def _look_elsewhere(self, value: Any) -> None:
+        """Make sure that another process runs the agent, if only a server knows.
+
+        Raises:
+            ActorStopped: If none does; *value* is what the agent is to get.
+        """
+        here, topic = self.topic.app.connected(), self.topic.name
+        broker, now = here.system.topics.broker, here.system.loop.time()
+        if broker.members(topic, self.group) is not None or now < self._seen + _SEEN_FOR:
+            return
+        if any(instance.agent is self for instance in here.instances):
+            return  # which begin soon
+        if not await broker.count_members(topic, self.group):
+            raise ActorStopped(self.name, value, _IN_NO_WORKER)
+        self._seen = now
+
+    def reached(self, value: Any) -> AppTopic[V]:
+        """Return the topic that it reads.
+
+        Raises:
+            ActorStopped: If no worker runs the agent; *value* is what it is to get.
+        """
+        topic = self.topic
+        if not self.running:
+            broker = topic.app.connected().system.topics.broker
+            if broker.members(topic.name, self.group) == 0:
+                raise ActorStopped(self.name, value, _IN_NO_WORKER)
+        return topic
+
+    def has_ended(self, why: str) -> None:
+        """Note that an instance has ended. If no other instance can reply, end all asks."""
+        here = self.topic.app.connected()
+        members = here.system.topics.broker.members(self.topic.name, self.group)
+        if not self.running and members == 0:
+            here.replies.end(self.name, why)
+
+    async def _ask(
+        self,
+        value: V,
+        key: Key | None,
+        partition: int | None,
+        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None,
+        correlation_id: str | None,
+        timeout: float | None,
+    ) -> R:
+        """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
+        waiting_time("ask", timeout)
+        if not self.running:
+            await self._look_elsewhere(value)
+        app = self.topic.app
+        here = app.connected()
+        reply = await here.replies.ask(
+            self.name,
+            value,
+            lambda envelope: self._publish(here.system, envelope, key, partition),
+            app.ask_timeout if timeout is None else timeout,
+            reply_to=None if reply_to is None else _name_of(reply_to),
+            correlation_id=correlation_id,
+        )
+        if reply.dropped:
+            raise MessageDropped(self.name, value, reply.dropped)
+        if reply.error is not None:
+            raise HandlerFailed(self.name, value, reply.error)
+        found: Any = reply.value
+        return self.topic.codec.decode(found) if type(found) is Encoded else found  # type: ignore[no-any-return]
+
+    # ------------------------------------------------------------ many events
+
+    def map(self, values: Iterable[V] | AsyncIterable[V]) -> AsyncIterator[R]:
+        """Ask for each value, and yield the replies in the order of their arrival.
+
+        Write `async for reply in agent.map(values)`. The number of values is unlimited; at most 100
+        asks wait at the same time.
+        """
+        return aiter(self.topic.app.connected().system.public.items(self.free_map(values)))
+
+    def kvmap(
+        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
+    ) -> AsyncIterator[R]:
+        """Ask like `map`, with pairs of a key and a value."""
+        return aiter(self.topic.app.connected().system.public.items(self.free_kvmap(items)))
+
+    async def join(self, values: Iterable[V] | AsyncIterable[V]) -> list[R]:
+        """Ask for each value, and return all replies in the order of the values."""
+        return await self.topic.app.connected().system.public.run_free(self.free_join(values))
+
+    async def kvjoin(
+        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
+    ) -> list[R]:
+        """Ask like `join`, with pairs of a key and a value."""
+        return await self.topic.app.connected().system.public.run_free(self.free_kvjoin(items))
+
+    # ------------------------------------------------------------ as programs
+
+    def free_cast(self, value: V, *, key: Key | None = None) -> Program[None, AskFailed]:
+        """Return a program that sends an event, like `cast`."""
+        return free_call(partial(self.cast, value, key=key)).refine(AskFailed)
+
+    def free_ask(
+        self, value: V, *, key: Key | None = None, timeout: float | None = None
+    ) -> Program[R, AskFailed]:
+        """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
+        return free_call(self._ask, value, key, None, None, None, timeout).refine(AskFailed)
+
+    def free_map(self, values: Iterable[V] | AsyncIterable[V]) -> Stream[R, AskFailed]:
+        """Return the replies of `map` as a stream for programs."""
+        return stream_of(values).traverse(self.free_ask, _AT_ONCE, ordered=False)
+
+    def free_kvmap(
+        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
+    ) -> Stream[R, AskFailed]:
+        """Return the replies of `kvmap` as a stream for programs."""
+        return stream_of(items).traverse(self._ask_pair, _AT_ONCE, ordered=False)
+
+    def free_join(self, values: Iterable[V] | AsyncIterable[V]) -> Program[list[R], AskFailed]:
+        """Return a program that asks, like `join`."""
+        return stream_of(values).traverse(self.free_ask, _AT_ONCE).to_list()
+
+    def free_kvjoin(
+        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
+    ) -> Program[list[R], AskFailed]:
+        """Return a program that asks, like `kvjoin`."""
+        return stream_of(items).traverse(self._ask_pair, _AT_ONCE).to_list()
+
+    def _ask_pair(self, item: tuple[Key, V]) -> Program[R, AskFailed]:
+        return self.free_ask(item[1], key=item[0])
+
+    @asynccontextmanager
+    async def test_context(self) -> AsyncGenerator[TestedAgent[V, R]]:
+        """Run the app's agents in a test, with a broker in memory, without tasks and timers.
+
+        `async with adding.test_context() as agent: assert await agent.put(Add(2, 2)) == 4`
+        """
+        async with self.topic.app.test_context():
+            yield TestedAgent(self)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<agent {self.name}>"
+
+
+def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str) -> str:
+    """Return the name of the topic that replies go to."""
+    if isinstance(target, StreamAgent):
+        return target.topic.name
+    if isinstance(target, AppTopic | Topic):
+        return target.name
+    if isinstance(target, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+        return named_topic(target, object).name  # which refuses what no broker can keep
+    msg = f"reply_to must be an agent, a topic or its name, got {quoted(target)}"
+    raise TypeError(msg)

@@ -1,0 +1,370 @@
+"""`App`: the agents, tasks, timers and tables of a stream application."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+from contextlib import asynccontextmanager, suppress
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.errors import ActorStopped
+from effactor.stream_agents._agents import StreamAgent
+from effactor.stream_agents._functions import yields
+from effactor.stream_agents._system import AppSystem
+from effactor.stream_agents._tables import Tables
+from effactor.stream_agents._topics import AppTopic
+from effactor.topics._broker import Broker
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+
+    from effactor.stream_agents._streams import StreamT
+
+A = TypeVar("A")
+V = TypeVar("V")
+R = TypeVar("R")
+
+_ID: Final = re.compile(r"[A-Za-z0-9._:=-]{1,100}")
+
+
+@final
+class App:
+    """A stream processing application: `app = App("bank")`.
+
+    Its agents, tasks and timers run after `await app.start()`, or within `async with app:`. The
+    command `effactor worker MODULE` runs the app in a process of its own.
+
+    Args:
+        id: Name of the application. All its workers have the same id.
+        broker: The broker that carries the events. None uses the URL in the environment variable
+            `EFFACTOR_BROKER`, or else a broker in memory that exists as long as the app runs.
+        ask_timeout: Default timeout of asks, in seconds.
+        value_serializer: The default format of values in topics: "json", "text" or "raw".
+        lease: Seconds that a worker may take for an event. After that, another worker gets the
+            event too, and changes and outputs of the first worker can be discarded.
+    """
+
+    def __init__(
+        self,
+        id: str,  # noqa: A002 - the name that Faust has for it
+        *,
+        broker: Broker | None = None,
+        ask_timeout: float = 30.0,
+        value_serializer: Any = "json",
+        lease: float = 60.0,
+    ) -> None:
+        """Create an app without agents."""
+        if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
+            what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
+            msg = f"App: id must be {what}, got {quoted(id)}"
+            raise ValueError(msg)
+        if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = f"App: broker must be a Broker, got {quoted(broker)}"
+            raise TypeError(msg)
+        self.id: Final = id
+        self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
+        self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
+        self.lease: Final = number("App", "lease", lease, above=True)
+        self._broker = broker or _broker_of(os.environ.get("EFFACTOR_BROKER", ""))
+        self._value_type = value_serializer
+        self.partitions: Final[dict[str, int]] = {}  # how many topics need, by name
+        self.tables: Final = Tables(id)
+        self.Table: Final = self.tables.table
+        self._tasks: list[tuple[str, Callable[[], Awaitable[Any]]]] = []
+        self._system: AppSystem | None = None
+
+    # ------------------------------------------------------------ definitions
+
+    @overload
+    def topic(
+        self, *names: str, value_type: type[V], key_type: Any = None, partitions: int | None = None
+    ) -> AppTopic[V]: ...
+    @overload
+    def topic(
+        self,
+        *names: str,
+        value_type: Any = None,
+        key_type: Any = None,
+        partitions: int | None = None,
+    ) -> AppTopic[Any]: ...
+    def topic(
+        self,
+        *names: str,
+        value_type: Any = None,
+        key_type: Any = None,
+        partitions: int | None = None,
+    ) -> AppTopic[Any]:
+        """Define a topic, or several topics that are read together.
+
+        Args:
+            names: Names of the topics. Messages are sent to the first one.
+            value_type: The type of the values: a model, such as a `Record`, a `Codec`, or "json",
+                "text" or "raw". None for the app's `value_serializer`.
+            key_type: `str` or `int`; None for both.
+            partitions: Number of partitions, which is the number of events that an agent can handle
+                at the same time in all processes. None for the largest `concurrency` of the app's
+                agents.
+
+        Raises:
+            TypeError: If there is no name, or *key_type* is something else.
+            ValueError: If a name is not allowed, or *value_type* is unknown.
+        """
+        if key_type not in (None, str, int):
+            msg = f"app.topic{names}: key_type must be str or int, got {quoted(key_type)}"
+            raise TypeError(msg)
+        return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
+
+    @overload
+    def agent(
+        self,
+        topic: AppTopic[V],
+        *,
+        name: str | None = None,
+        concurrency: int = 1,
+        sink: Iterable[Any] = (),
+    ) -> Definition[V]: ...
+    @overload
+    def agent(
+        self, *, name: str | None = None, concurrency: int = 1, sink: Iterable[Any] = ()
+    ) -> OwnDefinition: ...
+    def agent(
+        self,
+        topic: AppTopic[Any] | None = None,
+        *,
+        name: str | None = None,
+        concurrency: int = 1,
+        sink: Iterable[Any] = (),
+    ) -> Definition[Any]:
+        """Make an agent from an async function that takes a stream of events.
+
+        A value that the function yields goes to the sinks first, and then to the sender as the
+        reply, if there is one. An event is acknowledged when the function takes the next event. If
+        the function raises an exception, it is called again. A sender gets the exception. An event
+        without a sender is delivered again, up to 5 times in total.
+
+        Args:
+            topic: The topic to read; None for a new topic with the name of the agent.
+            name: Name of the agent; None for the qualified name of the function.
+            concurrency: Number of events that it handles at the same time in each process, out of
+                order. With more than one, the agent can only read tables, and cannot use `group_by`
+                and `through`.
+            sink: Receivers of each yielded value, called one after another: functions, `def` or
+                `async def`, topics and other agents.
+
+        Raises:
+            TypeError: If there are sinks, and the function never yields.
+            ValueError: If the app already has an agent of this name, or the topic has too few
+                partitions.
+        """
+        if topic is not None and not isinstance(topic, AppTopic):  # pyright: ignore[reportUnnecessaryIsInstance]
+            what = "topic must be the result of app.topic(...); without a topic, write @app.agent()"
+            msg = f"app.agent: {what}, got {quoted(topic)}"
+            raise TypeError(msg)
+        count("app.agent", "concurrency", concurrency)
+
+        def define(function: Any) -> StreamAgent[Any, Any]:
+            own = name or self.name_of(function)
+            if own in self.agents:
+                msg = (
+                    f"{self!r} already has an agent {own!r}; set another name with "
+                    "@app.agent(name=...)"
+                )
+                raise ValueError(msg)
+            read = topic or self.topic(own)
+            agent = self.agents[own] = StreamAgent(function, own, read, concurrency, tuple(sink))
+            return agent
+
+        return define
+
+    @overload
+    def task(self, function: Callable[[], Awaitable[A]]) -> Callable[[], Awaitable[A]]: ...
+    @overload
+    def task(self) -> Callable[[Callable[[], Awaitable[A]]], Callable[[], Awaitable[A]]]: ...
+    def task(self, function: Any = None) -> Any:
+        """Call an async function when the app has started: `@app.task` or `@app.task()`."""
+        if function is None:
+            return self.task
+        self._tasks.append((self._task_of("app.task", function), function))
+        return function
+
+    def timer(
+        self, interval: float
+    ) -> Callable[[Callable[[], Awaitable[Any]]], Callable[[], Awaitable[Any]]]:
+        """Call an async function every *interval* seconds. Calls never overlap."""
+        number("app.timer", "interval", interval, above=True)
+
+        def define(function: Callable[[], Awaitable[Any]]) -> Callable[[], Awaitable[Any]]:
+            name = self._task_of("app.timer", function)
+
+            async def repeat() -> None:
+                clock = asyncio.get_running_loop().time
+                due = clock() + interval
+                while True:
+                    await asyncio.sleep(max(0, due - clock()))
+                    due = max(due, clock()) + interval
+                    await self.connected().reported(name, function)
+
+            self._tasks.append((name, repeat))
+            return function
+
+        return define
+
+    def _task_of(self, where: str, function: Any) -> str:
+        """Return the name of a function that is awaited.
+
+        Raises:
+            TypeError: If it cannot be.
+        """
+        if yields(where, function):
+            msg = (
+                f"{where}: {quoted(function)} must not be a generator; use `async def` without "
+                "yield"
+            )
+            raise TypeError(msg)
+        return self.name_of(function)
+
+    def name_of(self, function: Any) -> str:
+        """Return the qualified name of a function, with the app's id in place of `__main__`."""
+        module = self.id if function.__module__ == "__main__" else function.__module__
+        return f"{module}.{function.__qualname__}".replace("<locals>.", "")
+
+    # ------------------------------------------------------------ running
+
+    async def start(self) -> None:
+        """Start the agents, tasks and timers, and return when the agents can receive events.
+
+        Raises:
+            RuntimeError: If the app already runs.
+        """
+        await self._start(self._broker, self._tasks)
+
+    async def _start(self, broker: Broker | None, tasks: list[Any]) -> None:
+        here = self._system
+        if here is not None and here.system.loop is asyncio.get_running_loop():
+            if here.has_begun:
+                msg = f"{self!r} already runs"
+                raise RuntimeError(msg)
+            await self.stop()  # it has only asked others
+        self._system = AppSystem(self, broker)
+        try:
+            await self._system.start(tasks)
+        except BaseException:
+            await self.stop()
+            raise
+
+    def connected(self) -> AppSystem:
+        """Return what runs of the app here; without a start, begin it to ask others.
+
+        Raises:
+            ActorStopped: If there are no others, because the broker is in memory.
+        """
+        here = self._system
+        # To ask asyncio which loop runs takes much longer.
+        if here is None or not here.system.loop.is_running() or here.system.thread != get_ident():
+            if self._broker is None:
+                reason = (
+                    "has not started, and its broker connects no other processes; write await "
+                    "app.start()"
+                )
+                raise ActorStopped(self.id, None, reason)
+            here = self._system = AppSystem(self, self._broker)
+        return here
+
+    async def stop(self, *, timeout: float | None = 10.0) -> None:
+        """Stop the tasks, and then the agents. Each agent finishes its current event.
+
+        Args:
+            timeout: Seconds after which running agents are cancelled, and other workers get their
+                events. None for no limit.
+        """
+        here = self._system  # which agents need for their last replies
+        if here is not None:
+            try:
+                await here.stop(timeout)
+            finally:
+                if self._system is here:
+                    self._system = None
+
+    @asynccontextmanager
+    async def test_context(self) -> AsyncGenerator[Self]:
+        """Run the agents in a test, with a broker in memory, without the tasks and timers."""
+        await self._start(None, [])
+        try:
+            yield self
+        finally:
+            await self.stop()
+
+    async def serve(self, show: Callable[[int], None]) -> None:
+        """Start the app, run until SIGTERM or Ctrl-C, and stop the app.
+
+        Args:
+            show: A function that is called regularly with the number of handled events.
+        """
+        await self.start()
+        here, stops = self.connected(), asyncio.Event()
+
+        def signalled(name: str) -> None:
+            here.system.log.info("%s: %r shuts down; a second signal stops it at once", name, self)
+            stops.set()
+
+        with here.system.world.signals(signalled):
+            here.system.log.info("%r runs %s", self, ", ".join(self.agents) or "no agents")
+            while not stops.is_set():
+                show(sum(instance.handled for instance in here.instances))
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(stops.wait(), 0.2)
+        await self.stop()
+
+    async def __aenter__(self) -> Self:
+        """Start the app."""
+        await self.start()
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        """Stop the app."""
+        await self.stop()
+
+    @override
+    def __repr__(self) -> str:
+        return f"<App {self.id}>"
+
+
+class Definition(Protocol[V]):
+    """The result of `app.agent(topic, ...)`: a decorator that makes an agent from a function."""
+
+    @overload
+    def __call__(self, function: Callable[[StreamT[V]], AsyncIterable[R]]) -> StreamAgent[V, R]: ...
+    @overload
+    def __call__(
+        self, function: Callable[[StreamT[V]], Awaitable[None]]
+    ) -> StreamAgent[V, None]: ...
+
+
+class OwnDefinition(Protocol):
+    """The result of `app.agent()` without a topic: the function declares the type of the events."""
+
+    @overload
+    def __call__(self, function: Callable[[StreamT[V]], AsyncIterable[R]]) -> StreamAgent[V, R]: ...
+    @overload
+    def __call__(
+        self, function: Callable[[StreamT[V]], Awaitable[None]]
+    ) -> StreamAgent[V, None]: ...
+
+
+def _broker_of(address: str) -> Broker | None:
+    """Return the broker that the environment names; None for one in memory."""
+    if address in ("", "memory"):
+        return None
+    if address.startswith(("redis://", "rediss://", "unix://")):
+        from effactor_interpreters.brokers.redis.broker import RedisBroker
+
+        return RedisBroker(address)
+    scheme = quoted(address.partition(":")[0])
+    msg = f"EFFACTOR_BROKER must be 'memory' or the URL of a Redis server, not one of {scheme}"
+    raise ValueError(msg)

@@ -1,0 +1,338 @@
+"""`Intake`: receives the events of topics for one loop, and tracks which of them are handled."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from uuid import uuid4
+
+from effactor._quoting import quoted
+from effactor.errors import Undecodable
+from effactor.stream_agents._asks import Asks
+from effactor.stream_agents._changes import Changes
+from effactor.stream_agents._envelope import Envelope
+from effactor.topics._broker import Output
+from effactor.topics._codecs import Encoded
+from effactor.topics._subscription import Subscription
+from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
+
+if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Awaitable, Iterator
+
+    from effactor.stream_agents._topics import AppTopic
+    from effactor.topics._broker import Batch, Member
+    from effactor.topics._topic import Key, Topic
+
+_QUICK: Final = 0.1
+"""Seconds after which what has been handled is acknowledged, before the end of a batch."""
+
+
+class Taken(NamedTuple):
+    """A batch of which some events are not acknowledged.
+
+    The events of an intake are numbered as they are taken: these are those from *start* to *end*.
+    """
+
+    member: Member
+    batch: Batch
+    start: int
+    end: int
+
+
+@final
+class Intake:
+    """The events of an `AppTopic`, taken as a member of a consumer group.
+
+    Args:
+        topic: The topics.
+        group: Name of the group; None for one of its own, which ends with it.
+        concurrency: How many take events for the same agent, this one included.
+        is_kept: Whether it outlives the loops over it, because their code may fail and go on.
+    """
+
+    def __init__(
+        self,
+        topic: AppTopic[Any],
+        group: str | None,
+        *,
+        concurrency: int = 1,
+        is_kept: bool = False,
+    ) -> None:
+        """Join the group."""
+        self.topic: Final = topic
+        self.group: Final = group or f"{topic.app.id}-{uuid4().hex}"
+        self.concurrency: Final = concurrency
+        self.system: Final = topic.app.connected().system
+        self.is_over: bool = False
+        self._is_ending = False
+        self.taken: int = 0  # how many events have been taken
+        self.handled: int = 0  # how many of them have been handled
+        self.asks: Final = Asks(topic)
+        self.next: Intake | None = None  # which takes what is sent on from here
+        self.previous: Intake | None = None  # which sends events on to this one
+        self.is_kept: bool = is_kept
+        self._ends = group is None
+        self._has_tables = bool(topic.app.tables)
+        # What events that are not handled change in tables, and what is to be published when events
+        # are acknowledged, each with the event's number.
+        self._changes: deque[tuple[int, Changes]] = deque()
+        self._outputs: list[tuple[int, Output]] = []
+        self._clock = self.system.time
+        self._due = 0.0  # when to acknowledge what has been handled
+        self._since = 0.0  # when the event began that is handled
+        self._open: deque[Taken] = deque()
+        self._reading: Taken | None = None
+        self._waiter: Future[Iterator[Any] | None] | None = None
+        self._lease = lease = topic.app.lease
+        self._subscriptions = [Subscription(e, self.group, lease=lease) for e in topic.parts]
+        topics = self.system.topics
+        topics.loops[self] = None
+        self._members = [topics.join(each, self._wake) for each in self._subscriptions]
+
+    # ------------------------------------------------------------ taking events
+
+    def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None:
+        """Return an iterator of the events that are there, or wait for some; None at the end."""
+        if self._has_more():
+            return self._there()
+        if self._is_ending:
+            return None
+        if self._waiter is not None and not self._waiter.done():
+            msg = (
+                f"a stream of {self.topic.name!r} must have only one consumer, but another task "
+                "already waits for its events"
+            )
+            raise RuntimeError(msg)
+        self._waiter = self.system.loop.create_future()
+        return self._waiter
+
+    def _wake(self) -> None:
+        waiter, self._waiter = self._waiter, None
+        if waiter is not None and not waiter.done():
+            waiter.set_result(self._there())  # which may be empty: then they pull again
+
+    def _has_more(self) -> bool:
+        if self._reading is None or self.taken >= self._reading.end:
+            self.acknowledge(self.handled, at_once=True)
+            self._reading = None if self.is_over else self._next()
+        return self._reading is not None and not self.is_over
+
+    def _next(self) -> Taken | None:
+        for taken in self._open:
+            if self.taken < taken.end:  # a failure has gone back to its events
+                if self.taken < taken.start:  # another member has got those before
+                    self.taken = self.handled = taken.start
+                return taken
+        for turn, member in enumerate(self._members, 1):
+            batch = member.take(ahead=True)
+            if batch is not None:
+                self._members = self._members[turn:] + self._members[:turn]
+                self._since = self._clock()
+                taken = Taken(member, batch, self.taken, self.taken + len(batch.messages))
+                self._open.append(taken)
+                return taken
+        return None
+
+    def _there(self) -> Iterator[Any]:
+        if not self._has_more():
+            return
+        reading: Any = self._reading
+        messages, start, end = reading.batch.messages, reading.start, reading.end
+        tries = reading.batch.tries
+        while self.taken < end and self._reading is reading and not self.is_over:
+            message = messages[self.taken - start][0]
+            self.taken += 1
+            if type(message) is Encoded or type(message) is Envelope:
+                opened = self._opened(message)
+                if not opened:
+                    self.skip()
+                    continue
+                message = opened[0]
+            if tries and self.taken == start + 1 and self._is_given_up(message):
+                continue
+            if self._has_tables:
+                batch, number, _ = self.last()
+                now, name = self.system.world.now(), batch.id_of(number)
+                group = "" if self._ends else self.group
+                changes = Changes(message, now, name, group, concurrency=self.concurrency)
+                self._changes.append((self.taken, changes))
+            yield message
+
+    def last(self) -> tuple[Batch, int, Key | None]:
+        """Return the batch of the event that was taken last, its number there, and its key."""
+        reading: Any = self._reading
+        number = self.taken - 1 - reading.start
+        return reading.batch, number, reading.batch.messages[number][1]
+
+    def _opened(self, message: Any) -> tuple[Any, ...]:
+        """Decode a message and take it out of its envelope; return nothing for a dead letter."""
+        batch, number, _ = self.last()
+        topics, name = self.system.topics, batch.id_of(number)
+        if type(message) is Encoded:
+            found = topics.decoded(self._subscriptions[0], batch, number)
+            if not found or type(found[0]) is not Envelope:
+                return found
+            message = found[0]
+        if message.reply_to:
+            self.asks.add(self.taken, message)
+        if message.error is not None or message.dropped:
+            why = message.dropped or quoted(message.error)
+            reason = f"an agent sent no reply: {why}"
+            self.system.dead_letter(message.value, name, reason, FAILED)
+            return ()
+        value = message.value
+        try:
+            value = self.topic.codec.decode(value) if type(value) is Encoded else value
+            self.topic.plain.key_of(value)
+            return (value,)
+        except (TypeError, Undecodable) as error:
+            self.asks.drop(self.taken, str(error))
+            self.system.dead_letter(message.value, name, str(error), UNDECODABLE)
+            return ()
+
+    def _is_given_up(self, message: Any) -> bool:
+        """Make a dead letter of the first event of a batch if too many members have left it."""
+        reading: Any = self._reading
+        topics, batch = self.system.topics, reading.batch
+        if not topics.is_given_up(self._subscriptions[0], batch, message):
+            return False
+        self.asks.drop(
+            self.taken, f"{batch.tries} workers received the event, and none of them handled it"
+        )
+        self.skip()
+        # The next event may take longer than the lease, and this one come again.
+        self.acknowledge(self.handled, at_once=True)
+        return True
+
+    # ------------------------------------------------------------ what has been handled
+
+    def acknowledge(self, handled: int, *, at_once: bool = False) -> None:
+        """Learn that the first events, so many of those that were taken, have been handled.
+
+        Senders without a reply get none.
+        """
+        if self.asks.waiting:
+            for number in range(self.handled + 1, handled + 1):
+                self.asks.drop(number, f"the agent sent no reply{self.asks.hint}")
+        while self._changes and self._changes[0][0] <= handled:
+            number, changes = self._changes.popleft()
+            changes.count()
+            self._outputs += ((number, output) for output in changes.outputs)
+        now = self._clock()
+        if handled > self.handled:
+            if now > self._since + self._lease:
+                text = (
+                    "%s: an event took %.0f s, but other workers receive it again after %g s; "
+                    "increase App(lease=...)"
+                )
+                self.system.log.warning(text, self.group, now - self._since, self._lease)
+            self.handled, self._since = handled, now
+        # While somebody waits for the next event, nothing else would send it.
+        if at_once or self._waiter is not None or now >= self._due:
+            self._due = now + _QUICK
+            self._send()
+
+    def _send(self, least: int = 1) -> None:
+        """Let the broker know what has been handled, and have what came of it.
+
+        Args:
+            least: How many events there must be of a batch. With 0, its lease begins anew.
+        """
+        while self._open and self.handled >= self._open[0].start + least:
+            member, batch, start, end = first = self._open[0]
+            last = min(self.handled, end)
+            outputs = [output for number, output in self._outputs if number <= last]
+            self._outputs = [each for each in self._outputs if each[0] > last]
+            if member.acknowledge(batch, last - start, outputs):
+                return
+            self._open.popleft()
+            if first is self._reading:
+                self._reading = None  # another member gets the others, if there are some
+
+    def publish(
+        self, topic: Topic[Any], message: Any, key: Key | None = None, *, event: int
+    ) -> Awaitable[None] | None:
+        """Publish a message when the event of this number is acknowledged: both, or neither.
+
+        If that has been handled, or is 0, publish it now, as `Broker.publish` does.
+
+        Raises:
+            TypeError: If the message is none of the topic.
+            Unencodable: If it cannot travel.
+        """
+        key = topic.key_of(message, key)
+        broker = self.system.topics.broker
+        if event <= self.handled:
+            return broker.publish(topic, message, key, None)
+        self._outputs.append((event, Output(broker.prepare(topic, message, key), lambda: None)))
+        return None
+
+    def check(self) -> None:
+        """Make sure that the last event may change what it has changed in tables."""
+        if self._changes:
+            self._changes[-1][1].check()
+
+    def skip(self) -> None:
+        """Skip the last event. Its sender gets no reply."""
+        self.asks.drop(self.taken, "the agent filtered out the event")
+        if self.handled == self.taken - 1:
+            self.acknowledge(self.taken)
+
+    def fail(self, error: Exception) -> bool:
+        """Send an error to all waiting senders.
+
+        Returns:
+            Whether that are all whose events are not handled yet.
+        """
+        while self._changes:
+            self._changes.popleft()[1].forget()
+        self._outputs = [each for each in self._outputs if each[0] <= self.handled]
+        everybody = len(self.asks.waiting) == self.taken - self.handled
+        self.asks.fail(error)
+        return everybody
+
+    def go_back(self) -> None:
+        """Take the events again that have not been handled, unless another member has them now."""
+        self.taken, self._reading = self.handled, None
+        self._send(least=0)
+
+    def unhandled(self) -> list[tuple[str, Any]]:
+        """List the events that were taken and not handled, each with its id."""
+        return [
+            (each.batch.id_of(number), each.batch.messages[number][0])
+            for each in self._open
+            for number in range(len(each.batch.messages))
+            if self.handled <= each.start + number < self.taken
+        ]
+
+    def tries(self) -> int:
+        """Return how many members have had the first event before that is not handled."""
+        first = self._open[0] if self._open else None
+        return first.batch.tries if first and first.start == self.handled else 0
+
+    def finish(self) -> None:
+        """Learn that all events that were taken have been handled."""
+        self.acknowledge(self.taken, at_once=True)
+
+    # ------------------------------------------------------------ the end
+
+    def end(self) -> None:
+        """Let the loop over the events end. Events of this worker alone come first."""
+        self._is_ending = True
+        self.is_over = self.is_over or not self._ends
+        self._wake()
+
+    def leave(self) -> None:
+        """Leave the group. Other members get the events that were not handled."""
+        if self not in self.system.topics.loops:
+            return
+        self.end()
+        self.is_over = True
+        self.acknowledge(self.handled, at_once=True)
+        self.system.topics.loops.pop(self, None)
+        for member in self._members:
+            member.leave(ends=self._ends)
+        for other in (self.previous, self.next):
+            if other is not None:
+                other.leave()

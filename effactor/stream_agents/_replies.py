@@ -1,0 +1,174 @@
+"""`Replies`: match the replies of an app's agents to their asks."""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, final
+from uuid import uuid4
+
+from effactor._quoting import quoted
+from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
+from effactor.stream_agents._envelope import Envelope, enveloping
+from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._topic import Topic
+from effactor_interpreters.runtime.messages.dead_letters import FAILED
+
+if TYPE_CHECKING:
+    from asyncio import Future, Task
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from effactor.topics._topic import Key
+    from effactor_interpreters.runtime.system.system import System
+
+_CODEC: Final = enveloping(Codec())
+
+
+@final
+class Replies:
+    """Sends replies, and listens to the topics on which those to this process come."""
+
+    def __init__(self, system: System, app: str, partitions: Mapping[str, int]) -> None:
+        """Begin to listen; *partitions* says how many the topics of the app have, by name."""
+        self._system = system
+        self._partitions = partitions
+        self._own = f"{app}-replies-{uuid4().hex}"
+        self._listened: Counter[str] = Counter([self._own])
+        self._waiting: dict[str, tuple[str, Any, Future[Envelope]]] = {}  # by correlation id
+        self.sending: Final[set[Task[None]]] = set()
+        self._broker = system.topics.broker
+        self._detach = self._broker.attach(self), self._broker.listen(self._own)
+
+    async def ask(
+        self,
+        agent: str,
+        value: Any,
+        send: Callable[[Envelope], Awaitable[None] | None],
+        timeout: float,
+        *,
+        reply_to: str | None,
+        correlation_id: str | None,
+    ) -> Envelope:
+        """Send an event, and wait for the reply.
+
+        Args:
+            agent: Name of the agent, for errors.
+            value: The event.
+            send: Sends the event in its envelope, as `Broker.publish` does.
+            timeout: Seconds to wait.
+            reply_to: Name of the topic on which the reply comes; None for that of this process.
+            correlation_id: What the reply repeats; None for a new id.
+
+        Raises:
+            AskTimeout: If no reply comes in time.
+            ActorStopped: If the app stops first.
+            ValueError: If another ask waits with the same id.
+        """
+        name, number = reply_to or self._own, correlation_id or uuid4().hex
+        if number in self._waiting:
+            msg = (
+                "ask: correlation_id must be unique, but another ask already waits with "
+                f"{quoted(number)}"
+            )
+            raise ValueError(msg)
+        loop: Any = self._system.loop
+        future: Future[Envelope] = loop.create_future()
+        # Before it is sent: the reply may be faster than we are.
+        self._waiting[number] = agent, value, future
+        self._listened[name] += 1
+        forget = self._broker.listen(name)
+        timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
+        try:
+            waits = send(Envelope(value, number, name))
+            if waits is not None:
+                _sent = self._await(waits, partial(_fail, future))  # while the timeout counts
+            return await future
+        finally:
+            timer.cancel()
+            forget()
+            del self._waiting[number]
+            self._listened[name] -= 1
+            self._listened += Counter()  # which forgets those that are zero
+
+    def send(self, name: str, reply: Envelope, codec: Codec) -> Task[None] | None:
+        """Send a reply; return what is done when the broker has it, or None if it has it now.
+
+        If it cannot be sent, it is a dead letter: the agent has done its part.
+
+        Args:
+            name: Name of the topic.
+            reply: The reply.
+            codec: Knows envelopes, and what is in them.
+
+        Raises:
+            Unencodable: If it is a value that cannot travel.
+        """
+        try:
+            topic: Topic[Any] = Topic(name, Envelope, None, self._partitions.get(name, 1), codec)
+            waits = self._system.topics.broker.publish(topic, reply, None, None)
+        except Exception as error:
+            self._lose(name, reply, error)
+            return None
+        return None if waits is None else self._await(waits, partial(self._lose, name, reply))
+
+    def _await(self, waits: Awaitable[None], failed: Callable[[Exception], None]) -> Task[None]:
+        """Wait for the broker in a task, for which the end of the app waits."""
+
+        async def finish() -> None:
+            try:
+                await waits
+            except Exception as error:
+                failed(error)
+
+        loop: Any = self._system.loop
+        task: Task[None] = loop.create_task(finish(), name="sends for an ask")
+        self.sending.add(task)
+        task.add_done_callback(self.sending.discard)
+        return task
+
+    def _lose(self, name: str, reply: Envelope, error: Exception) -> None:
+        if isinstance(error, Unencodable) and reply.error is None and not reply.dropped:
+            raise error
+        reason = f"the reply cannot be sent: {quoted(error)}"
+        self._system.dead_letter(reply, f"topic {quoted(name)}", reason, FAILED)
+
+    def end(self, agent: str | None, why: str) -> None:
+        """End the asks of an agent, or of all agents, because there will be no reply."""
+        for asked, value, future in self._waiting.values():
+            if agent in (None, asked):
+                _fail(future, ActorStopped(asked, value, why))
+
+    def close(self) -> None:
+        """Let all asks end that still wait."""
+        for detach in self._detach:
+            detach()
+        self.end(None, "did not reply before the app stopped")
+
+    # ------------------------------------------------------------ as a listener of the broker
+
+    def wants(self, name: str) -> bool:
+        """Tell whether replies come on the topic of this name."""
+        return name in self._listened
+
+    def receive(self, name: str, message: Any, key: Key | None, sender: Any) -> None:
+        """Send a reply to the sender."""
+        del key, sender
+        if name not in self._listened:
+            return
+        try:
+            reply = _CODEC.decode(message) if type(message) is Encoded else message
+        except Undecodable:
+            return  # an event of others, who use the topic too
+        if type(reply) is not Envelope or reply.reply_to:
+            return
+        waiting = self._waiting.get(reply.correlation_id)
+        if waiting is not None and not waiting[2].done():
+            waiting[2].set_result(reply)
+
+    def lost(self, topic: str, message: Any, reason: str) -> None:
+        """Nothing is kept here for consumer groups."""
+
+
+def _fail(future: Future[Any], error: Exception) -> None:
+    if not future.done():
+        future.set_exception(error)

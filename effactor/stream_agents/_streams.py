@@ -1,0 +1,269 @@
+"""`StreamT`: the stream of events that an agent receives."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from inspect import isawaitable
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.programs._program import Pure
+from effactor.stream_agents._attempts import Attempts
+from effactor.stream_agents._intake import Intake
+from effactor.streams._sources import Wait
+from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
+from effactor.streams._windows import part_of
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Iterator
+
+    from effactor.programs._program import Program
+    from effactor.stream_agents._topics import AppTopic
+    from effactor.topics._topic import Key
+
+V = TypeVar("V")
+V_co = TypeVar("V_co", covariant=True)
+B = TypeVar("B")
+
+Step: TypeAlias = "Callable[[Intake, Iterator[Any]], Iterator[Any]]"
+
+
+@final
+class Event(Generic[V]):
+    """An event with its key, topic and position. `stream.events()` yields such objects.
+
+    Attributes:
+        value: The value that was sent.
+        key: Its key, or None.
+        topic: Name of the topic.
+        partition: Number of the partition.
+        offset: Number of the event in its partition, from 0.
+    """
+
+    __slots__ = ("_asks", "_number", "key", "offset", "partition", "topic", "value")
+
+    def __init__(self, intake: Intake, value: V) -> None:
+        """Describe the event that was taken last."""
+        batch, number, key = intake.last()
+        self.value: V = value
+        self.key: Key | None = key
+        self.topic: str = batch.topic
+        self.partition: int = batch.partition
+        self.offset: int = batch.first + number
+        self._asks = intake.asks
+        self._number = intake.taken
+
+    async def reply(self, value: Any) -> None:
+        """Send a reply to the sender of this event, if there is one without a reply.
+
+        The value that an agent yields is the reply to the latest event. Use this method for the
+        other events of a batch.
+        """
+        await self._asks.reply(self._number, value)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Event {quoted(self.value)} of {self.topic}/{self.partition}/{self.offset}>"
+
+
+class StreamT(Stream[V_co]):
+    """A stream of events from topics: `async for value in stream`, or any method of `Stream`.
+
+    The stream of an agent continues where its last loop has ended. Other streams start anew in each
+    loop.
+    """
+
+    __slots__ = ("_from", "_steps", "topic")
+
+    def __init__(
+        self, topic: AppTopic[Any], taken_from: Intake | str | None, steps: tuple[Step, ...] = ()
+    ) -> None:
+        """Keep all.
+
+        Args:
+            topic: The topics.
+            taken_from: What all loops take the events from; or the consumer group of which each
+                loop is a member, None for one of its own.
+            steps: What is done with the events on their way, in order.
+        """
+        self.topic: Final = topic
+        self._from = taken_from
+        self._steps = steps
+
+    def _open(self) -> Intake:
+        return self._from if isinstance(self._from, Intake) else Intake(self.topic, self._from)
+
+    @property
+    def source(self) -> StreamT[Any]:
+        """This stream itself."""
+        return self
+
+    def events(self) -> StreamT[Event[V_co]]:
+        """Return the same stream with `Event` objects, which have the key and the topic."""
+        return self._then(lambda intake, items: map(partial(Event, intake), items))
+
+    # `map` and `filter` are separate steps. This is faster, and the sender of an ask is informed if
+    # its event is left out.
+
+    @override
+    def map(self, function: Callable[[V_co], B]) -> StreamT[B]:
+        a_plain_function("map", "function", function, "the new item")
+        # No `map`: that would take a StopIteration of the function for the end.
+        return self._then(lambda _, items: (function(item) for item in items))
+
+    @override
+    def filter(self, keeps: Callable[[V_co], bool]) -> StreamT[V_co]:
+        a_plain_function("filter", "keeps", keeps, "whether to keep an item")
+
+        def kept(intake: Intake, items: Iterator[Any]) -> Iterator[Any]:
+            for item in items:
+                if keeps(item):
+                    yield item
+                else:
+                    intake.skip()
+
+        return self._then(kept)
+
+    def _then(self, step: Step) -> StreamT[Any]:
+        return StreamT(self.topic, self._from, (*self._steps, step))
+
+    @override
+    def __aiter__(self) -> AsyncIterator[V_co]:
+        return self._loop(self._open())
+
+    async def _loop(self, intake: Intake) -> AsyncIterator[V_co]:
+        acknowledge = intake.acknowledge
+        if intake.is_kept:
+            HANDLED.set(lambda: intake.taken)
+        try:
+            while (found := intake.pull()) is not None:
+                items: Any = (await found) if isawaitable(found) else found
+                if items is None:
+                    return
+                for item in self._items(intake, items):
+                    yield item
+                    acknowledge(intake.taken)  # the last item was handled
+        finally:
+            if not intake.is_kept:
+                intake.leave()
+
+    def _items(self, intake: Intake, items: Iterator[Any]) -> Iterator[Any]:
+        for step in self._steps:
+            items = step(intake, items)
+        return items
+
+    @override
+    def begin(self) -> Running:
+        opened: list[Intake] = []
+        is_over = False
+
+        def pull(_: None) -> Program[Any, Any, Any]:
+            if not opened:
+                opened.append(self._open())
+            return Wait(self, opened[0].pull).map(given)
+
+        def given(found: Iterator[Any] | None) -> Iterator[Any] | None:
+            nonlocal is_over
+            is_over = found is None
+            return found and self._items(opened[0], found)
+
+        def close(_: None) -> None:
+            if opened and not opened[0].is_kept:
+                opened[0].leave()
+
+        def taken() -> Callable[[], object]:
+            return partial(opened[0].acknowledge, opened[0].taken) if opened else unacknowledged()
+
+        def event() -> int | None:
+            return None if is_over else opened[0].taken if opened else 0
+
+        is_agents = isinstance(self._from, Intake) and self._from.is_kept
+        run = Running(Pure(None).bind(pull), Pure(None).map(close), taken)
+        return run._replace(event=event) if is_agents else run
+
+    @override
+    def describe(self) -> str:
+        return f"events of {' '.join(self.topic.topics)}"
+
+    # ------------------------------------------------------------ sending events on
+
+    def group_by(
+        self, key: Callable[[V_co], Key] | Key, *, name: str | None = None
+    ) -> StreamT[V_co]:
+        """Group the events by a key.
+
+        One instance of the agent receives all events of a key, in order. The events are sent
+        through an additional topic, which takes extra time.
+
+        Args:
+            key: A field of the model, as in `group_by(Transfer.account_id)`, its name, or a
+                function that returns the key of an event.
+            name: Part of the name of the additional topic; None for the name of the field or
+                function.
+
+        Raises:
+            RuntimeError: If the agent handles several events at the same time.
+            ValueError: If *key* is a lambda and *name* is missing.
+        """
+        function = part_of("group_by", "key", key)
+        called = name or (key if isinstance(key, str) else getattr(key, "__name__", "<lambda>"))
+        if called == "<lambda>":
+            msg = (
+                "group_by: the topic needs a name, and a lambda has none; write group_by(..., "
+                "name=...)"
+            )
+            raise ValueError(msg)
+        intake = self._open()
+        target = self.topic.app.topic(
+            f"{intake.group}.by-{called}",
+            value_type=self.topic.codec,
+            partitions=self.topic.parts[0].partitions,
+        )
+        return self._through("group_by", intake, target, function)
+
+    def through(self, topic: AppTopic[V_co]) -> StreamT[V_co]:
+        """Send the events to another topic, and continue with the events of that topic.
+
+        Raises:
+            RuntimeError: If the agent handles several events at the same time.
+        """
+        return self._through("through", self._open(), topic, None)
+
+    def _through(
+        self, where: str, intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
+    ) -> StreamT[Any]:
+        if intake.concurrency > 1:
+            msg = (
+                f"{where}: {intake.group} handles {intake.concurrency} events at once, out of "
+                "order; only an agent with concurrency=1 can send its events to another topic"
+            )
+            raise RuntimeError(msg)
+        following = intake.next
+        if following is None:
+            following = Intake(topic, intake.group, is_kept=intake.is_kept)
+            intake.next, following.previous, intake.is_kept = following, intake, True
+            sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
+            send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
+            self.topic.app.connected().run(name, send.run)
+        elif following.topic.name != topic.name:
+            msg = (
+                f"{where}: the events already go to {following.topic.name}; use the stream of that "
+                "topic"
+            )
+            raise RuntimeError(msg)
+        return StreamT(topic, following)
+
+
+async def _send_on(
+    stream: StreamT[Any], intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
+) -> None:
+    """Send events to another topic, with those who asked as their senders."""
+    async for value in stream:
+        own, event = intake.last()[2] if key is None else key(value), intake.taken
+        ask = intake.asks.find(event)
+        message = value if ask is None else replace(ask, value=value)
+        intake.publish(topic.parts[0], message, own, event=event)
+        intake.asks.take(event)  # the receiver of the new event replies

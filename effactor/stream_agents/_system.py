@@ -1,0 +1,100 @@
+"""`AppSystem`: the actor system of an app in this process, and what runs in it."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor.stream_agents._attempts import own_cancellation
+from effactor.stream_agents._instances import Instance
+from effactor.stream_agents._replies import Replies
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable
+
+    from effactor.stream_agents._app import App
+    from effactor.topics._broker import Broker
+
+
+@final
+class AppSystem:
+    """The actor system of an app, from its start, or first ask, to its end."""
+
+    def __init__(self, app: App, broker: Broker | None) -> None:
+        """Begin a system on the running event loop."""
+        self.system: Final = system_of(ActorSystem(app.id, broker=broker))
+        self.system.bind()
+        self.has_begun: bool = False  # if not, it only asks others
+        self.instances: list[Instance] = []  # of the agents
+        self._app = app
+        self._agents: set[asyncio.Task[None]] = set()
+        self._others: set[asyncio.Task[None]] = set()  # tasks, timers and what sends events on
+
+    @cached_property
+    def replies(self) -> Replies:
+        """The asks of this process that wait for replies."""
+        return Replies(self.system, self._app.id, self._app.partitions)
+
+    async def start(self, tasks: Iterable[tuple[str, Callable[[], Awaitable[Any]]]]) -> None:
+        """Start the agents and some tasks."""
+        self.has_begun = True
+        self.system.enter()  # so that `async for` knows where to run streams
+        await self.system.topics.broker.start()
+        if self._app.tables:
+            await self._app.tables.restore(self.system)
+        # All join their groups before any of them sends events to another.
+        for agent in self._app.agents.values():
+            self.instances += [Instance(agent) for _ in range(agent.concurrency)]
+        for instance in self.instances:
+            self._run(instance.agent.name, instance.run, self._agents)
+        for name, function in tasks:
+            self.run(name, function)
+
+    def run(self, name: str, function: Callable[[], Awaitable[Any]]) -> None:
+        """Let something run beside the agents, until the app stops."""
+        self._run(name, function, self._others)
+
+    def _run(
+        self, name: str, function: Callable[[], Awaitable[Any]], among: set[asyncio.Task[None]]
+    ) -> None:
+        task = asyncio.create_task(self.reported(name, function), name=name)
+        among.add(task)
+        task.add_done_callback(among.discard)
+
+    async def reported(self, name: str, function: Callable[[], Awaitable[Any]]) -> None:
+        """Call an async function, and report what it raises."""
+        self.system.enter()
+        try:
+            with own_cancellation():
+                await function()
+        except Exception as error:
+            message = f"{name} of {self._app!r} failed"
+            context = {"message": message, "exception": error, "future": asyncio.current_task()}
+            asyncio.get_running_loop().call_exception_handler(context)
+
+    async def stop(self, timeout: float | None) -> None:
+        """Stop the tasks, then the agents, then the system."""
+        try:
+            await _end(self._others, 0)
+            for loop in list(self.system.topics.loops):  # over events, also those of code elsewhere
+                loop.end()
+            await _end(self._agents, timeout)
+            await _end(self.replies.sending, timeout)
+        finally:
+            self.replies.close()
+            self._app.tables.close()
+            await self.system.public.shutdown(timeout=timeout)
+
+
+async def _end(tasks: set[asyncio.Task[None]], timeout: float | None) -> None:
+    """Wait for tasks; cancel them after *timeout* seconds, or when this is cancelled."""
+    waited = tasks - {asyncio.current_task()}  # which may be one of them
+    if waited:
+        try:
+            await asyncio.wait(waited, timeout=timeout)
+        finally:
+            for task in waited:
+                task.cancel()
+        await asyncio.wait(waited, timeout=1)

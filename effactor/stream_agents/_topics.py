@@ -1,0 +1,186 @@
+"""`AppTopic`: one or several topics that an app reads together."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cached_property
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final, Generic, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count as whole_number
+from effactor._quoting import quoted
+from effactor._type_hints import named
+from effactor.stream_agents._envelope import Envelope, enveloping
+from effactor.stream_agents._streams import StreamT
+from effactor.topics._codecs import Codec
+from effactor.topics._topic import topic
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Iterable, Iterator
+
+    from effactor.stream_agents._app import App
+    from effactor.stream_agents._intake import Intake
+    from effactor.topics._topic import Key, Topic
+
+V = TypeVar("V")
+
+_SERIALIZERS: Final[dict[str, Any]] = {"json": object, "raw": bytes, "text": str}
+
+
+@final
+class AppTopic(Generic[V]):
+    """The result of `app.topic(...)`.
+
+    Agents read all its topics. Messages are sent to the first one.
+
+    Attributes:
+        app: The app.
+        topics: Names of the topics.
+        plain: The first topic as a `Topic`, without the envelopes of the app.
+        codec: Encodes and decodes the values.
+    """
+
+    def __init__(
+        self,
+        app: App,
+        names: tuple[str, ...],
+        value_type: Any,
+        partitions: int | None,
+        key_type: Any = None,
+    ) -> None:
+        """Define the topics."""
+        where = f"app.topic{names}"
+        if not names:
+            msg = "app.topic: names must contain at least one topic"
+            raise TypeError(msg)
+        if isinstance(value_type, str) and value_type not in _SERIALIZERS:
+            known = ", ".join(map(repr, _SERIALIZERS))
+            what = f"value_type must be a model, a Codec or one of {known}"
+            msg = f"{where}: {what}, got {value_type!r}"
+            raise ValueError(msg)
+        is_codec = isinstance(value_type, Codec)
+        kind: Any = object if is_codec else value_type
+        if isinstance(value_type, str):
+            kind = _SERIALIZERS[value_type]
+        self.app: Final = app
+        self.topics: Final = names
+        self.codec: Codec = value_type if is_codec else Codec() if kind is object else Codec(kind)
+        self.plain: Final[Topic[Any]] = topic(names[0], kind, codec=self.codec)
+        accepted = object if kind is object else kind | Envelope
+        self._defined = [topic(name, accepted, codec=self.codec) for name in names]
+        self._key_type = key_type
+        self._partitions = partitions  # None if they are as many as agents need
+        if partitions is not None:
+            self._need(whole_number(where, "partitions", partitions))
+
+    @cached_property
+    def parts(self) -> tuple[Topic[Any], ...]:
+        """The topics as `Topic` objects, for code that uses `effactor.topics`."""
+        codec, needed = enveloping(self.codec), self.app.partitions
+        return tuple(
+            replace(each, partitions=self._partitions or needed.get(each.name, 1), codec=codec)
+            for each in self._defined
+        )
+
+    def _need(self, partitions: int) -> None:
+        """Let all who use the topics in this app know of so many partitions."""
+        needed = self.app.partitions
+        needed.update({name: max(partitions, needed.get(name, 1)) for name in self.topics})
+
+    @property
+    def name(self) -> str:
+        """Name of the first topic, to which messages are sent."""
+        return self.topics[0]
+
+    def serve(self, concurrency: int, types: Iterable[Any]) -> None:
+        """Learn of an agent that reads the topic.
+
+        Args:
+            concurrency: How many events it handles at once, each of another partition.
+            types: Those of its events and replies, as far as they are known.
+
+        Raises:
+            ValueError: If the topic has fewer partitions.
+        """
+        partitions = self._partitions
+        if partitions is not None and partitions < concurrency:
+            msg = (
+                f"topic {self.name!r} has {partitions} partitions, and an agent handles one event "
+                f"of each partition at a time; write partitions={concurrency}, or "
+                f"concurrency={partitions}"
+            )
+            raise ValueError(msg)
+        for each in types:
+            self.codec = self.codec.with_(each)
+        self._need(concurrency)
+        vars(self).pop("parts", None)  # which somebody may have used before
+
+    def key_of(self, value: Any, key: Key | None, partition: int | None = None) -> Key | None:
+        """Return the key of a message, which goes to a partition if one is given.
+
+        Raises:
+            TypeError: If the message is none of this topic, or the key has another type.
+            ValueError: If there is no such partition, or the key goes to another one.
+        """
+        if partition is not None:
+            key = self._key_for(key, partition)
+        elif self._key_type is not None and not isinstance(key, self._key_type | None):
+            what = f"keys of {named(self._key_type)}"
+            msg = f"topic {self.name!r} must have {what}, got {quoted(key)}"
+            raise TypeError(msg)
+        return self.plain.key_of(value, key)
+
+    def _key_for(self, key: Key | None, partition: int) -> Key | None:
+        main = self.parts[0]
+        if partition not in range(main.partitions):
+            msg = (
+                f"topic {self.name!r} has partitions 0 to {main.partitions - 1}, got {partition!r}"
+            )
+            raise ValueError(msg)
+        if key is None:
+            keys: Iterator[Key] = map(self._key_type or int, count())
+            return next(each for each in keys if main.partition_of(each) == partition)
+        if main.partition_of(key) != partition:
+            msg = (
+                f"topic {self.name!r}: the key {quoted(key)} belongs to partition "
+                f"{main.partition_of(key)}, not {partition}; leave out key or partition"
+            )
+            raise ValueError(msg)
+        return key
+
+    async def send(self, *, value: V, key: Key | None = None, partition: int | None = None) -> None:
+        """Publish a message to the first topic, and wait until the broker has stored it.
+
+        Args:
+            value: The message.
+            key: Key of the message. Messages with the same key stay in order.
+            partition: Number of the partition, instead of a key.
+
+        Raises:
+            TypeError: If the message has the wrong type, or the key is neither a string nor an
+                integer.
+            ValueError: If there is no such partition, or the key belongs to another one.
+        """
+        key = self.key_of(value, key, partition)
+        await self.app.connected().system.public.publish(self.parts[0], value, key=key)
+
+    def give(self, intake: Intake, event: int, value: V) -> Awaitable[None] | None:
+        """Publish what an agent has yielded for an event, as `Intake.publish` does."""
+        return intake.publish(self.parts[0], value, self.key_of(value, None), event=event)
+
+    def stream(self, *, group: str | None = None) -> StreamT[V]:
+        """Return the new messages as a stream: `async for value in ...`.
+
+        The stream contains the messages that are sent after the iteration has started.
+
+        Args:
+            group: Name of a consumer group, whose members share the messages in all processes. None
+                for a stream with all messages.
+        """
+        return StreamT(self, group)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<topic {' '.join(self.topics)}>"

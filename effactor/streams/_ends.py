@@ -1,0 +1,136 @@
+"""Ends of streams: programs that consume all items."""
+
+from __future__ import annotations
+
+from functools import reduce
+from typing import TYPE_CHECKING, Any, Never, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.programs._do import Do, program
+from effactor.programs._program import Composite
+from effactor.programs._structure import is_program
+from effactor.streams._sinks import sending
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._program import Program
+    from effactor.streams._stream import Running, Stream
+
+A_co = TypeVar("A_co", covariant=True)
+E_co = TypeVar("E_co", covariant=True, default=Never)
+F_co = TypeVar("F_co", covariant=True, default=Never)
+
+
+class End(Composite[A_co, E_co, F_co]):
+    """Consume all items of a stream, and always close its sources."""
+
+    __slots__ = ("stream",)
+
+    def __init__(self, stream: Stream[Any, Any, Any]) -> None:
+        """Store the stream."""
+        self.stream: Stream[Any, Any, Any] = stream
+
+    @override
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        run = self.stream.begin()
+        return self.taking(run).ensure(run.close)
+
+    def taking(self, run: Running) -> Program[Any, Any, Any]:
+        """Return the program that consumes the items."""
+        raise NotImplementedError
+
+
+@final
+class Fold(End[A_co, E_co, F_co]):
+    """Combine all items into one result."""
+
+    __slots__ = ("function", "initial")
+
+    def __init__(
+        self, stream: Stream[Any, Any, Any], function: Callable[[Any, Any], Any], initial: Any
+    ) -> None:
+        """Store the fields."""
+        super().__init__(stream)
+        self.function: Callable[[Any, Any], Any] = function
+        self.initial: Any = initial
+
+    @override
+    @program
+    def taking(self, run: Running) -> Do[Any, Any, Any]:
+        result = self.initial
+        while (items := (yield from run.pull)) is not None:
+            result = reduce(self.function, items, result)
+            run.taken()()
+        return result
+
+
+@final
+class ToList(End[A_co, E_co, F_co]):
+    """Return all items in a list."""
+
+    __slots__ = ()
+
+    @override
+    @program
+    def taking(self, run: Running) -> Do[list[Any], Any, Any]:
+        found: list[Any] = []
+        while (items := (yield from run.pull)) is not None:
+            found += items
+            run.taken()()
+        return found
+
+
+@final
+class ForEach(End[A_co, E_co, F_co]):
+    """Run a program for each item."""
+
+    __slots__ = ("function",)
+
+    def __init__(
+        self, stream: Stream[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
+    ) -> None:
+        """Store the fields."""
+        super().__init__(stream)
+        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+
+    @override
+    def taking(self, run: Running) -> Program[int, Any, Any]:
+        return _run_each(self.function, run)
+
+
+@final
+class SendTo(End[A_co, E_co, F_co]):
+    """Send each item to a sink."""
+
+    __slots__ = ("sink",)
+
+    def __init__(self, stream: Stream[Any, Any, Any], sink: Any) -> None:
+        """Store the fields."""
+        super().__init__(stream)
+        self.sink: Any = sink
+
+    @override
+    def taking(self, run: Running) -> Program[int, Any, Any]:
+        return _run_each(sending(self.sink), run)
+
+
+@program
+def _run_each(function: Callable[[Any], Any], run: Running) -> Do[int, Any, Any]:
+    number = 0
+    while (items := (yield from run.pull)) is not None:
+        for item in items:
+            made = function(item)
+            if not is_program(made):
+                msg = (
+                    f"for_each: the result of function must be a Program, got {quoted(made)}; "
+                    "for a plain function write to(function)"
+                )
+                raise TypeError(msg)
+            yield from made
+            run.taken()()
+            number += 1
+        run.taken()()  # items at the end may have been left out
+    return number

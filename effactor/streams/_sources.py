@@ -1,0 +1,251 @@
+"""Sources of streams: `stream_of`, `received`, `replies` and `every`."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterable, Iterable, Iterator
+from sys import maxsize
+from typing import TYPE_CHECKING, Any, Protocol, final, overload
+
+from returns.maybe import Maybe, Some
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.programs._do import Do, program
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import Program, Pure
+from effactor.programs._replies import CREDITS, free_ask_stream
+from effactor.streams._concurrent import Throttle
+from effactor.streams._stream import Running, Stream, unacknowledged
+from effactor.topics._subscription import Subscription, subscription_of
+from effactor.traces._wording import shown
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef
+    from effactor.errors import AskFailed
+    from effactor.programs._replies import Replies as Handle
+    from effactor.topics._topic import Topic
+
+A = TypeVar("A")
+E = TypeVar("E")
+M = TypeVar("M")
+
+
+def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:
+    """Create a stream from an iterable or an async iterable.
+
+    Args:
+        items: The iterable, such as a list, a `Channel`, an async generator or the run of an agent.
+            Each run of the stream iterates from the start, so an iterator can be used once. Closing
+            the stream closes an async generator.
+        ahead: The maximum number of items that are read in advance from an async iterable. A larger
+            number can be faster.
+
+    Raises:
+        TypeError: If *items* is not an iterable, or *ahead* is not an integer.
+        ValueError: If *ahead* is negative.
+    """
+    if isinstance(items, Stream):
+        return items  # pyright: ignore[reportUnknownVariableType]
+    if not isinstance(items, AsyncIterable | Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
+        msg = f"stream_of: items must be an iterable or an async iterable, got {quoted(items)}"
+        raise TypeError(msg)
+    return Source(items, count("stream_of", "ahead", ahead, 0))
+
+
+def received(topic: Topic[M] | Subscription[M]) -> Stream[M]:
+    """Create a stream of the new messages of a topic.
+
+    Args:
+        topic: The topic, or a `Subscription`. With a group, a message is acknowledged after the
+            last step of the stream.
+
+    Raises:
+        TypeError: If it is neither.
+    """
+    return Source(subscription_of("received", topic))
+
+
+@overload
+def replies(
+    ref: ActorRef[M],
+    message: Query[M, list[A], E],
+    *,
+    timeout: float | None = None,
+    ahead: int = CREDITS,
+) -> Stream[A, AskFailed | E]: ...
+@overload
+def replies(
+    ref: ActorRef[M], message: M, *, timeout: float | None = None, ahead: int = CREDITS
+) -> Stream[Any, Any]: ...
+def replies(
+    ref: ActorRef[Any], message: Any, *, timeout: float | None = None, ahead: int = CREDITS
+) -> Stream[Any, Any]:
+    """Create a stream from the streamed reply of an actor.
+
+    The arguments are those of `free_ask_stream`; *ahead* is its `credits`.
+    """
+    return Replies(free_ask_stream(ref, message, timeout=timeout, credits=ahead))
+
+
+def every(seconds: float) -> Stream[int]:
+    """Create a stream of the numbers 0, 1, 2 and so on, one every *seconds*.
+
+    The first number arrives at once. If the consumer is slow, the numbers do not pile up.
+
+    Raises:
+        TypeError: If *seconds* is not a number.
+        ValueError: If it is not above 0.
+    """
+    return Every(number("every", "seconds", seconds, above=True))
+
+
+# ------------------------------------------------------------------ what interpreters open
+
+
+class Opened(Protocol):
+    """An opened `Source`, for one run."""
+
+    def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None:
+        """Return the next items, as `Running.pull` does."""
+        ...
+
+    def leave(self) -> Awaitable[None] | None:
+        """Take no more items."""
+        ...
+
+    def taken(self) -> Callable[[], object]:
+        """Return what acknowledges the items that have been taken, as `Running.taken` does."""
+        ...
+
+
+@final
+class Source(Stream[A]):
+    """The items of an iterable, or the messages of topics."""
+
+    __slots__ = ("ahead", "origin")
+
+    def __init__(
+        self, origin: Iterable[A] | AsyncIterable[A] | Subscription[A], ahead: int = 0
+    ) -> None:
+        """Store the fields."""
+        self.origin: Iterable[A] | AsyncIterable[A] | Subscription[A] = origin
+        self.ahead: int = ahead
+
+    @override
+    def begin(self) -> Running:
+        opened: Opened | None = None
+
+        @program
+        def pull() -> Do[Iterator[A] | None, Any, Any]:
+            nonlocal opened
+            if opened is None:
+                opened = yield from Open(self)
+            items: Iterator[A] | None = yield from Wait(self, opened.pull)
+            return items
+
+        def close(_: None) -> Program[None, Any, Any]:
+            return Pure(None) if opened is None else Wait(self, opened.leave)
+
+        def taken() -> Callable[[], object]:
+            return unacknowledged() if opened is None else opened.taken()
+
+        is_group = isinstance(self.origin, Subscription) and self.origin.group is not None
+        return Running(pull(), Pure(None).bind(close), taken if is_group else unacknowledged)
+
+    @override
+    def describe(self) -> str:
+        if isinstance(self.origin, Subscription):
+            return f"messages of {self.origin.describe()}"
+        return quoted(self.origin, 60)
+
+
+@final
+class Open(InternalOperation[Opened]):
+    """Begin to take the items of a source."""
+
+    __slots__ = ("source",)
+
+    def __init__(self, source: Source[Any]) -> None:
+        """Store the source."""
+        self.source: Source[Any] = source
+
+    @override
+    def describe(self) -> str:
+        return f"read {self.source.describe()}"
+
+
+@final
+class Wait(InternalOperation[Any]):
+    """Call a function of what is opened, and wait for its result."""
+
+    __slots__ = ("function", "stream")
+
+    def __init__(self, stream: Stream[Any, Any, Any], function: Callable[[], Any]) -> None:
+        """Keep both; the *stream* is for errors."""
+        self.stream: Stream[Any, Any, Any] = stream
+        self.function: Callable[[], Any] = function
+
+    @override
+    def describe(self) -> str:
+        return f"wait for {self.stream.describe()}"
+
+
+# ------------------------------------------------------------------ what programs do alone
+
+
+@final
+class Replies(Stream[A]):
+    """The items that an actor's handler yields."""
+
+    __slots__ = ("ask",)
+
+    def __init__(self, ask: Program[Any, Any]) -> None:
+        """Keep the program that asks for them."""
+        self.ask: Program[Handle[A, Any], Any] = ask
+
+    @override
+    def begin(self) -> Running:
+        opened: Handle[A, Any] | None = None
+
+        @program
+        def pull() -> Do[Iterator[A] | None, Any, Any]:
+            nonlocal opened
+            if opened is None:
+                opened = yield from self.ask
+            return (yield from opened.next().map(_one_item))
+
+        def close(_: None) -> Program[None, Any, Any]:
+            return Pure(None) if opened is None else opened.close()
+
+        return Running(pull(), Pure(None).bind(close))
+
+    @override
+    def describe(self) -> str:
+        return f"replies: {shown(self.ask, 60)}"
+
+
+def _one_item(reply: Maybe[Any]) -> Iterator[Any] | None:
+    return iter((reply.unwrap(),)) if isinstance(reply, Some) else None
+
+
+@final
+class Every(Stream[int]):
+    """Numbers at regular times."""
+
+    __slots__ = ("seconds",)
+
+    def __init__(self, seconds: float) -> None:
+        """Keep the seconds between them."""
+        self.seconds: float = seconds
+
+    @override
+    def begin(self) -> Running:
+        return Throttle(Source(range(maxsize)), 1, self.seconds).begin()
+
+    @override
+    def describe(self) -> str:
+        return f"every {self.seconds:g} s"

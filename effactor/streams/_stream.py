@@ -1,0 +1,292 @@
+"""`Stream`: a description of a source of items and the steps that process them.
+
+A stream does nothing by itself. `fold`, `to_list`, `for_each` and `to` return programs, which run
+the stream and always close its sources.
+
+Synchronous steps work on iterators, so one step of the program processes many items. The idea comes
+from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
+"""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from inspect import iscoroutinefunction
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Never
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count, number
+from effactor._quoting import quoted
+from effactor.programs._structure import FunctionValue, a_function
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Iterator
+
+    from effactor.programs._program import Program
+    from effactor.streams._sinks import Sink
+
+A = TypeVar("A")
+B = TypeVar("B")
+E2 = TypeVar("E2")
+F2 = TypeVar("F2")
+A_co = TypeVar("A_co", covariant=True)
+E_co = TypeVar("E_co", covariant=True, default=Never)
+F_co = TypeVar("F_co", covariant=True, default=Never)
+
+AT_ONCE: Final = 1000
+"""The maximum number of items that a source returns before other programs run."""
+
+
+def _nothing() -> None:
+    """Acknowledge nothing."""
+
+
+def unacknowledged() -> Callable[[], object]:
+    """Take the place of `Running.taken` where no source wants to know what has been handled."""
+    return _nothing
+
+
+def no_event() -> int | None:
+    """Take the place of `Running.event` where no item is made of an agent's event."""
+    return 0
+
+
+class Running(NamedTuple):
+    """One run of a stream.
+
+    Attributes:
+        pull: Returns an iterator of the next items; None at the end, as often as it is run then.
+            The iterator may be empty. It takes items from the sources when it is asked for them,
+            and must be exhausted before the next pull.
+        close: Leaves the sources, at whatever point. A second time it does nothing.
+        taken: Returns a function, to be called once all items that have been taken so far are
+            handled. It acknowledges the messages of consumer groups.
+        event: Returns the number of the agent's event of which the last item was made; 0 if that is
+            none, or several together; None if its app stops.
+    """
+
+    pull: Program[Iterator[Any] | None, Any, Any]
+    close: Program[None, Any, Any]
+    taken: Callable[[], Callable[[], object]] = unacknowledged
+    event: Callable[[], int | None] = no_event
+
+    def of(self, *runs: Running) -> Running:
+        """Return this run, which combines others, without what none of these has."""
+        return self._replace(
+            taken=self.taken
+            if any(run.taken is not unacknowledged for run in runs)
+            else unacknowledged,
+            event=self.event if any(run.event is not no_event for run in runs) else no_event,
+        )
+
+
+HANDLED: Final = ContextVar("HANDLED", default=no_event)
+"""`Running.event` of the latest loop over an agent's events in this task: what the agent yields
+belongs to that event."""
+
+
+class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
+    """A stream of items of type `A`, which may fail with an `E` and needs the effects `F`.
+
+    A stream can run many times, and each run starts from the beginning. Messages of consumer groups
+    are acknowledged after the last step.
+    """
+
+    __slots__ = ()
+
+    def begin(self) -> Running:
+        """Start a run. Nothing happens before its first pull."""
+        raise NotImplementedError
+
+    # ------------------------------------------------------------ steps
+
+    def map(self, function: Callable[[A_co], B]) -> Stream[B, E_co, F_co]:
+        """Apply a function to each item."""
+        a_plain_function("map", "function", function, "the new item")
+        return Map(self, function)
+
+    def filter(self, keeps: Callable[[A_co], bool]) -> Stream[A_co, E_co, F_co]:
+        """Keep only the items for which a function returns true."""
+        a_plain_function("filter", "keeps", keeps, "whether to keep an item")
+        return Filter(self, keeps)
+
+    def scan(self, function: Callable[[B, A_co], B], initial: B) -> Stream[B, E_co, F_co]:
+        """Like `fold`, but return each intermediate result."""
+        a_plain_function("scan", "function", function, "the next result")
+        return Scan(self, function, initial)
+
+    def take(self, number: int) -> Stream[A_co, E_co, F_co]:
+        """Return only the first *number* items, then close the sources."""
+        return Take(self, count("take", "number", number, 0))
+
+    def batch(self, size: int, *, within: float | None = None) -> Stream[list[A_co], E_co, F_co]:
+        """Collect items into lists.
+
+        Args:
+            size: The number of items in a list. The last list may be shorter.
+            within: Seconds after which an incomplete list is returned, counted from its first item;
+                None for no limit.
+
+        Raises:
+            TypeError: If *size* is not an integer, or *within* is not a number.
+            ValueError: If *size* is below 1, or *within* not above 0.
+        """
+        if within is not None:
+            number("batch", "within", within, above=True, others=" or None")
+        return Batches(self, count("batch", "size", size), within)
+
+    def flat_map(
+        self, function: Callable[[A_co], Stream[B, E2, F2]]
+    ) -> Stream[B, E_co | E2, F_co | F2]:
+        """Replace each item by the items of the stream that a function returns for it."""
+        a_function("flat_map", "function", function, "a Stream")
+        return FlatMap(self, function)
+
+    def traverse(
+        self,
+        function: Callable[[A_co], Program[B, E2, F2]],
+        concurrency: int = 1,
+        *,
+        ordered: bool = True,
+    ) -> Stream[B, E_co | E2, F_co | F2]:
+        """Run a program for each item, and return the results.
+
+        Args:
+            function: Called with an item; returns the program.
+            concurrency: The maximum number of programs that run at the same time. With *ordered*, a
+                result that waits for an earlier result counts as running.
+            ordered: Whether the results have the order of the items, or the order of completion.
+
+        Raises:
+            TypeError: If *function* is not a function, or *concurrency* is not an integer.
+            ValueError: If *concurrency* is below 1.
+        """
+        a_function("traverse", "function", function, "a program")
+        return Traverse(self, function, count("traverse", "concurrency", concurrency), ordered)
+
+    def throttle(self, items: int, per: float) -> Stream[A_co, E_co, F_co]:
+        """Limit the rate to *items* per *per* seconds. The sources wait.
+
+        Raises:
+            TypeError: If *items* is not an integer, or *per* is not a number.
+            ValueError: If *items* is below 1, or *per* not above 0.
+        """
+        per = number("throttle", "per", per, above=True)
+        return Throttle(self, count("throttle", "items", items), per)
+
+    def merge(self, *others: Stream[B, E2, F2]) -> Stream[A_co | B, E_co | E2, F_co | F2]:
+        """Return the items of several streams in order of arrival.
+
+        It ends when all streams have ended. A stream is read again only when its last items have
+        been handled.
+        """
+        for other in others:
+            a_stream("merge", "others", other)
+        return Merge((self, *others))
+
+    def __and__(self, other: Stream[B, E2, F2]) -> Both[A_co, B, E_co | E2, F_co | F2]:
+        """Merge two streams. The result also has the method `join`."""
+        return Both(self, other) if isinstance(other, Stream) else NotImplemented  # pyright: ignore[reportUnnecessaryIsInstance]
+
+    # ------------------------------------------------------------ ends
+
+    def fold(self, function: Callable[[B, A_co], B], initial: B) -> Program[B, E_co, F_co]:
+        """Combine all items into one result, from the left.
+
+        Args:
+            function: Called with the current result and an item; returns the next result.
+            initial: The initial result.
+
+        Returns:
+            A program that returns the last result.
+        """
+        a_plain_function("fold", "function", function, "the next result")
+        return Fold(self, function, initial)
+
+    def to_list(self) -> Program[list[A_co], E_co, F_co]:
+        """Return a program that returns all items in a list."""
+        return ToList(self)
+
+    def for_each(
+        self, function: Callable[[A_co], Program[Any, E2, F2]]
+    ) -> Program[int, E_co | E2, F_co | F2]:
+        """Run a program for each item, one after another.
+
+        Args:
+            function: Called with an item; returns the program.
+
+        Returns:
+            A program that returns the number of items.
+        """
+        a_function("for_each", "function", function, "a program")
+        return ForEach(self, function)
+
+    def to(self, sink: Sink[A_co]) -> Program[int, E_co, F_co]:
+        """Send each item to a sink, one after another.
+
+        Args:
+            sink: A `Topic`, an actor's ref, a `Queue`, or a function, `def` or `async def`.
+
+        Returns:
+            A program that returns the number of items.
+
+        Raises:
+            TypeError: If *sink* has a wrong type.
+        """
+        sending(sink)
+        return SendTo(self, sink)
+
+    def __aiter__(self: Stream[A, E2]) -> AsyncIterator[A]:
+        """Iterate over the items in the current actor system: `async for item in stream`.
+
+        In a handler, this is the actor's system; elsewhere, the innermost `async with
+        ActorSystem()`. To choose a system, use `system.items(stream)`.
+
+        Raises:
+            RuntimeError: If there is no actor system.
+        """
+        from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+        return aiter(ActorSystem._here("async for").items(self))  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Stream: {self.describe()}>"
+
+    def describe(self) -> str:
+        """Describe the source and the steps in a few words."""
+        raise NotImplementedError
+
+
+def a_plain_function(where: str, argument: str, value: Any, result: str) -> None:
+    """Check that *value* is a plain function, not a coroutine function.
+
+    Raises:
+        TypeError: If it is.
+    """
+    a_function(where, argument, value, result)
+    if iscoroutinefunction(value):
+        msg = (
+            f"{where}: {argument} must be a plain function, got the coroutine function "
+            f"{quoted(value)}; write traverse(lambda item: free_call(function, item))"
+        )
+        raise TypeError(msg)
+
+
+def a_stream(where: str, argument: str, given: object) -> None:
+    """Check that a value is a stream.
+
+    Raises:
+        TypeError: If *given* is something else; it names the function and the argument.
+    """
+    if not isinstance(given, Stream):
+        msg = f"{where}: {argument} must be a Stream, got {quoted(given)}; write stream_of(...)"
+        raise TypeError(msg)
+
+
+# At the end, because these modules need `Stream`.
+from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
+from effactor.streams._ends import Fold, ForEach, SendTo, ToList  # noqa: E402
+from effactor.streams._joins import Both  # noqa: E402
+from effactor.streams._sinks import sending  # noqa: E402
+from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402

@@ -1,0 +1,242 @@
+"""`Broker`: the interface of message brokers, such as memory, Redis or Kafka.
+
+The methods are called on the thread of the event loop and must not block. A broker with a server
+does its I/O in its own tasks.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self, final
+
+from typing_extensions import TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+
+    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Key, Topic
+
+M_co = TypeVar("M_co", covariant=True)
+
+
+@final
+class Batch(NamedTuple):
+    """Messages of one partition for one member of a consumer group, in order.
+
+    Attributes:
+        topic: Name of the topic.
+        partition: Number of the partition, from 0.
+        first: Number of the first message in its partition, from 0.
+        messages: The messages, each with its key or None. They may be `Encoded`.
+        tries: How often the first message was delivered before.
+        lease: Number of the member's lease.
+        ids: Numbers for the ids of the messages, if a broker may reuse offsets.
+    """
+
+    topic: str
+    partition: int
+    first: int
+    messages: Sequence[tuple[Any, Key | None]]
+    tries: int
+    lease: int
+    ids: Sequence[int] = ()
+
+    def id_of(self, number: int) -> str:
+        """Return the id of a message, which is the same at each delivery: `orders/3/1207`."""
+        last = self.ids[number] if self.ids else self.first + number
+        return f"{self.topic}/{self.partition}/{last}"
+
+
+@final
+class Output(NamedTuple):
+    """A message that is published when a message of a consumer group is acknowledged.
+
+    Attributes:
+        publication: The result of `Broker.prepare`.
+        done: Called when the message is published, or can no longer be published.
+    """
+
+    publication: Any
+    done: Callable[..., object]
+
+
+class Listener(Protocol):
+    """The receiver of a broker's messages: an actor system."""
+
+    def wants(self, name: str) -> bool:
+        """Return whether the topic has subscribers without a group."""
+        ...
+
+    def receive(self, name: str, message: Any, key: Key | None, sender: Any) -> None:
+        """Deliver a message to its subscribers.
+
+        Args:
+            name: Name of the topic.
+            message: The message, or an `Encoded` one.
+            key: Its key, or None.
+            sender: The publisher, if it is in this process; or None.
+        """
+        ...
+
+    def lost(self, topic: str, message: Any, reason: str) -> None:
+        """Handle a message that its consumer groups will not receive."""
+        ...
+
+
+class Member(Protocol):
+    """One member of a consumer group, at its broker."""
+
+    def take(self, *, ahead: bool = False) -> Batch | None:
+        """Return the next messages for this member.
+
+        Args:
+            ahead: Whether the messages may follow others of the same partition that the member has
+                not acknowledged yet.
+
+        Returns:
+            The messages, or None. After None, the broker calls `wake` when there may be new
+            messages.
+        """
+        ...
+
+    def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
+        """Acknowledge the first *handled* messages of a batch.
+
+        Args:
+            batch: The batch.
+            handled: The number of messages.
+            outputs: Messages to publish in the same transaction. If the lease has ended, they are
+                not published.
+
+        Returns:
+            Whether the member may continue with the other messages. If not, another member gets
+            them, because the lease has ended or the member has more than its share.
+        """
+        ...
+
+    def leave(self, *, ends: bool = False) -> None:
+        """Leave the group. Other members get the messages that were not acknowledged.
+
+        Args:
+            ends: Whether the group ends with its last member. Then its messages are deleted.
+        """
+        ...
+
+
+class MessageIterator(Protocol[M_co]):
+    """An iterator over the messages of a topic. `system.messages` returns it."""
+
+    def __aiter__(self) -> AsyncIterator[M_co]:
+        """Iterate over the messages."""
+        ...
+
+    async def aclose(self) -> None:
+        """End the subscription."""
+        ...
+
+    async def __aenter__(self) -> Self:
+        """Return itself."""
+        ...
+
+    async def __aexit__(self, *error: object) -> None:
+        """End the subscription."""
+        ...
+
+
+def _nothing() -> None:
+    """Do nothing: this broker has nothing to end."""
+
+
+class Broker(ABC):
+    """The interface of message brokers. Several systems may share one broker."""
+
+    @abstractmethod
+    def publish(
+        self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
+    ) -> Awaitable[None] | None:
+        """Publish a message.
+
+        Args:
+            topic: The topic.
+            message: The message.
+            key: Its key, or None.
+            sender: The publisher, for `Listener.receive`.
+
+        Returns:
+            None if the broker has the message; else an awaitable that ends when the broker has it.
+            If the topic is compact, the listeners in this process have then received the message,
+            too.
+        """
+
+    def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
+        """Prepare a message to be published later, as part of an `Output`.
+
+        Raises:
+            Unencodable: If the message cannot be encoded.
+        """
+        return topic, message, key
+
+    @abstractmethod
+    def attach(self, listener: Listener) -> Callable[[], None]:
+        """Deliver all new messages to a listener.
+
+        Returns:
+            A function that ends this.
+        """
+
+    def listen(self, name: str) -> Callable[[], None]:
+        """Start to receive the messages of a topic. The returned function ends this.
+
+        Args:
+            name: Name of the topic; "" for all topics.
+        """
+        del name  # a broker in memory asks the listeners
+        return _nothing
+
+    async def start(self) -> None:  # noqa: B027 - a broker in memory has none
+        """Connect to the server, if there is one.
+
+        Raises:
+            ConnectionError: If the server cannot be reached.
+        """
+
+    async def finish(self) -> None:  # noqa: B027 - as above
+        """Wait until the server has all messages, after the shutdown of a system."""
+
+    @abstractmethod
+    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
+        """Join the consumer group of a subscription.
+
+        A group gets the messages that are published after its first member has joined.
+
+        Args:
+            subscription: The topic, the group and the lease.
+            wake: Called when there may be a message, after `take` has returned None.
+
+        Returns:
+            The new member.
+
+        Raises:
+            ValueError: If the topic has another number of partitions for this broker.
+        """
+
+    def members(self, topic: str, group: str) -> int | None:
+        """Return the number of members of a consumer group; None if only the server knows."""
+        del topic, group
+        return None
+
+    async def count_members(self, topic: str, group: str) -> int:
+        """Return the number of members of a consumer group in all processes."""
+        return self.members(topic, group) or 0
+
+    @abstractmethod
+    async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:
+        """Return the last message of each key of a compact topic.
+
+        Args:
+            topic: The topic. Keys whose last message was None are left out.
+
+        Returns:
+            The messages by key, in any order. They may be `Encoded`.
+        """

@@ -1,0 +1,261 @@
+"""`Codec`: encodes messages as JSON, for brokers that connect processes.
+
+An encoded message contains the name of its type. Only declared types are decoded. Received data is
+never imported, evaluated or unpickled.
+"""
+
+from __future__ import annotations
+
+import typing
+from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from functools import cached_property
+from types import NoneType, UnionType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from uuid import UUID
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import error_text, quoted
+from effactor._type_hints import module_of, named, unaliased
+from effactor.errors import Undecodable, Unencodable
+from effactor.topics._unencodable import why_changed, why_not
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+T = TypeVar("T")
+Plain = TypeVar("Plain")
+
+
+class Encoded(NamedTuple):
+    """An encoded message.
+
+    Attributes:
+        type_name: The name of its type.
+        data: The message in JSON.
+    """
+
+    type_name: str
+    data: bytes
+
+
+class _Form(NamedTuple):
+    """The encoding of one type."""
+
+    type: Any
+    name: str
+    encode: Callable[[Any], Any] | None = None
+    decode: Callable[[Any], Any] | None = None
+
+    @property
+    def cls(self) -> Any:
+        """The class of the messages: `list` for `list[Price]`."""
+        return typing.get_origin(self.type) or self.type
+
+
+@final
+@dataclass(frozen=True, init=False, repr=False)
+class Codec:
+    """Encodes and decodes messages of declared types: `Codec(Price, Trade)`.
+
+    Types may be dataclasses, pydantic models, attrs classes, msgspec structs, enums, named tuples,
+    and containers such as `list[Price]`. For other types use `with_`. Every codec supports str,
+    bytes, int, float, bool, None, list, dict, tuple, datetime, date, time, timedelta, UUID and
+    Decimal. A codec that declares `list[Price]` supports no other lists.
+
+    Encoding requires msgspec: `pip install 'effactor[topics]'`.
+    """
+
+    _forms: tuple[_Form, ...]
+
+    def __init__(self, *types: Any) -> None:
+        """Declare types.
+
+        Args:
+            types: Types, unions of types, or other codecs, whose types are included. The encoded
+                name of a type is its module and its name: `shop.prices:Price`.
+
+        Raises:
+            TypeError: If one is not a type.
+            ValueError: If two have the same name.
+        """
+        forms: dict[str, _Form] = {}
+        for form in (form for each in types for form in _forms_of(each)):
+            other = forms.get(form.name, form)
+            if other.type != form.type:
+                both = f"{named(other.type)} and {named(form.type)} are both called {form.name!r}"
+                msg = f"Codec: {both}; set a name with codec.with_({named(form.type)}, name=...)"
+                raise ValueError(msg)
+            forms[form.name] = form
+        object.__setattr__(self, "_forms", tuple(forms.values()))
+
+    def with_(
+        self,
+        type: type[T],  # noqa: A002 - the field's word
+        *,
+        name: str = "",
+        encode: Callable[[T], Plain] | None = None,
+        decode: Callable[[Plain], T] | None = None,
+    ) -> Codec:
+        """Return a codec with an additional type: `codec.with_(Path, encode=str, decode=Path)`.
+
+        Args:
+            type: The type. If msgspec does not support it, it may also be part of other messages.
+            name: The encoded name; "" for its module and its name. If a type has several names, its
+                messages are sent with the last name and received with every name.
+            encode: Converts a message to JSON data: text, numbers, lists, dicts.
+            decode: Converts the JSON data to a message.
+
+        Raises:
+            TypeError: If only one of the functions is given.
+            ValueError: If another type has the name.
+        """
+        if (encode is None) is not (decode is None):
+            msg = f"codec.with_({named(type)}): set both functions, encode and decode, or neither"
+            raise TypeError(msg)
+        forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
+        return Codec(*self._forms, *forms)
+
+    def encode(self, message: object) -> Encoded:
+        """Encode a message as JSON, and check that decoding returns an equal message.
+
+        Raises:
+            Unencodable: If this is impossible. The error names the part of the message and the
+                reason.
+        """
+        form = self._writers.get(type(message))
+        if form is None:
+            reason = f"its type is not declared; write Codec({type(message).__name__})"
+            raise Unencodable(message, reason)
+        name, write = form
+        try:
+            data = write(message)
+            why = why_changed(message, self._readers[name](data))
+        except MemoryError:
+            raise
+        except Exception as error:
+            raise Unencodable(message, why_not(message, error, self._encoder.encode)) from error
+        if why:
+            raise Unencodable(message, why)
+        return Encoded(name, data)
+
+    def decode(self, encoded: Encoded) -> Any:
+        """Decode a message.
+
+        The time is proportional to the size of the message, with one exception: an attacker can
+        make sets of numbers or UUIDs, and dicts with such keys, slow by equal hashes.
+
+        Raises:
+            Undecodable: If the message is not valid.
+        """
+        read = self._readers.get(encoded.type_name)
+        if read is None:
+            names = quoted([form.name for form in self._forms])
+            raise Undecodable(*encoded, f"the codec has no type with this name, only {names}")
+        try:
+            return read(encoded.data)
+        except MemoryError:  # no fault of the message
+            raise
+        except Exception as error:
+            raise Undecodable(*encoded, error_text(error)) from error
+
+    @cached_property
+    def _readers(self) -> dict[str, Callable[[bytes], Any]]:
+        return {form.name: self._reader(form) for form in (*_UNDECLARED, *self._forms)}
+
+    @cached_property
+    def _writers(self) -> dict[Any, tuple[str, Callable[[Any], bytes]]]:
+        forms = (*_UNDECLARED, *self._forms)
+        return {form.cls: (form.name, self._writer(form.encode)) for form in forms}
+
+    @cached_property
+    def _encoder(self) -> Any:
+        return _msgspec().json.Encoder(enc_hook=self._encode_part)
+
+    @cached_property
+    def _functions(self) -> dict[Any, Any]:
+        return {form.cls: form for form in self._forms if form.encode is not None}
+
+    def _writer(self, encode: Callable[[Any], Any] | None) -> Callable[[Any], bytes]:
+        write: Callable[[Any], bytes] = self._encoder.encode
+        return write if encode is None else lambda message: write(encode(message))
+
+    def _reader(self, form: _Form) -> Callable[[bytes], Any]:
+        json, decode = _msgspec().json, form.decode
+        if decode is not None:
+            return lambda data: decode(json.decode(data))
+        read: Callable[[bytes], Any] | None = getattr(form.type, "model_validate_json", None)
+        try:
+            return read or json.Decoder(form.type, dec_hook=self._decode_part).decode
+        except Exception as error:
+            msg = f"{_needs_functions(form.type)}; {error}"
+            raise TypeError(msg) from error
+
+    def _encode_part(self, value: Any) -> Any:
+        """Return what JSON can hold instead of a value that msgspec does not know."""
+        for base in type(value).__mro__:
+            if base in self._functions:
+                return self._functions[base].encode(value)
+        if hasattr(value, "model_dump_json"):  # pydantic's
+            return _msgspec().Raw(value.model_dump_json(by_alias=True, round_trip=True).encode())
+        raise TypeError(_needs_functions(type(value)))
+
+    def _decode_part(self, kind: Any, plain: Any) -> Any:
+        """Return the value again."""
+        kind = typing.get_origin(kind) or kind
+        if kind in self._functions:
+            return self._functions[kind].decode(plain)
+        if not hasattr(kind, "model_validate_json"):
+            raise TypeError(_needs_functions(kind))
+        return kind.model_validate_json(_msgspec().json.encode(plain))
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Codec, self._forms
+
+    @override
+    def __repr__(self) -> str:
+        return f"Codec({', '.join(form.name for form in self._forms)})"
+
+
+def _needs_functions(kind: Any) -> str:
+    return f"{named(kind)} needs functions: codec.with_({named(kind)}, encode=..., decode=...)"
+
+
+def _forms_of(given: Any) -> Iterator[_Form]:
+    """Yield how the messages travel of a type, or of each in a union."""
+    if isinstance(given, _Form):
+        yield given
+        return
+    if isinstance(given, Codec):
+        yield from given._forms  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+        return
+    given = NoneType if given is None else unaliased(given)
+    cls: Any = typing.get_origin(given) or given
+    if cls in (typing.Union, UnionType):
+        for each in typing.get_args(given):
+            yield from _forms_of(each)
+    elif isinstance(cls, type):
+        module = "" if cls.__module__ == "builtins" else f"{module_of(cls)}:"
+        yield _Form(given, f"{module}{cls.__qualname__}")
+    else:
+        msg = f"Codec: types must be classes, or such as list[Price], got {quoted(given)}"
+        raise TypeError(msg)
+
+
+_KNOWN: Final = (
+    *(str, bytes, int, float, bool, NoneType, list, dict, tuple),  # no sets: see `Codec.decode`
+    *(datetime, date, time, timedelta, UUID, Decimal),
+)
+_UNDECLARED: Final = tuple(form for each in _KNOWN for form in _forms_of(each))
+
+
+def _msgspec() -> Any:
+    try:
+        import msgspec
+    except ModuleNotFoundError:
+        msg = "Codec needs msgspec: pip install 'effactor[topics]'"
+        raise ModuleNotFoundError(msg, name="msgspec") from None
+    return msgspec

@@ -1,0 +1,197 @@
+"""`free_publish`, `free_publish_gather`, `free_subscribe` and `free_unsubscribe`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import waiting_time
+from effactor._quoting import quoted
+from effactor.programs._arguments import a_ref
+from effactor.programs._operation import Operation
+from effactor.programs._parallel import gather
+from effactor.programs._sending import free_ask
+from effactor.topics._subscription import Subscription, subscription_of
+from effactor.topics._topic import Topic
+
+if TYPE_CHECKING:
+    from typing import Never
+
+    from effactor.actors._ref import ActorRef
+    from effactor.errors import AskFailed
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+    from effactor.topics._topic import Key
+
+M = TypeVar("M")
+
+
+@final
+class Publish(Operation[None]):
+    """Publish a message to a topic."""
+
+    __slots__ = ("key", "message", "topic")
+
+    def __init__(self, topic: Topic[Any], message: Any, key: Key | None) -> None:
+        """Store the fields."""
+        self.topic: Topic[Any] = topic
+        self.message: Any = message
+        self.key: Key | None = key
+
+    @override
+    def describe(self) -> str:
+        return f"publish {quoted(self.message)} to {self.topic.name}"
+
+
+@final
+class Subscribers(Operation["tuple[ActorRef[Any], ...]"]):
+    """List the actors of the system that receive a topic's messages without a group."""
+
+    __slots__ = ("topic",)
+
+    def __init__(self, topic: Topic[Any]) -> None:
+        """Store the topic."""
+        self.topic: Topic[Any] = topic
+
+    @override
+    def describe(self) -> str:
+        return f"subscribers of {self.topic.name}"
+
+
+@final
+class Subscribe(Operation[None]):
+    """Subscribe an actor to topics, or unsubscribe it."""
+
+    __slots__ = ("ends", "ref", "subscription")
+
+    def __init__(
+        self, subscription: Subscription[Any], ref: ActorRef[Any] | None, *, ends: bool
+    ) -> None:
+        """Keep all; a *ref* of None stands for the actor that runs the program."""
+        self.subscription: Subscription[Any] = subscription
+        self.ref: ActorRef[Any] | None = ref
+        self.ends: bool = ends
+
+    @override
+    def describe(self) -> str:
+        who = "" if self.ref is None else f"{self.ref.path} "
+        verb = "unsubscribe" if self.ends else "subscribe"
+        topics = self.subscription.topics
+        what = topics.name if isinstance(topics, Topic) else quoted(topics)
+        return f"{verb} {who}{'from' if self.ends else 'to'} {what}"
+
+
+def a_topic(where: str, given: Topic[M]) -> Topic[M]:
+    """Return the argument if it is a topic.
+
+    Args:
+        where: The name of the calling function, for the error.
+        given: The value to check.
+
+    Raises:
+        TypeError: If it is not a topic.
+    """
+    if isinstance(given, Topic):  # pyright: ignore[reportUnnecessaryIsInstance]
+        return given
+    hint = f"; write topic({given!r}, MessageType)" if isinstance(given, str) else ""
+    msg = f"{where}: topic must be a Topic, got {quoted(given)}{hint}"
+    raise TypeError(msg)
+
+
+def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Program[None]:
+    """Publish a message to a topic.
+
+    All subscribers receive the message as if it was sent with `tell`. The publisher does not wait
+    for them. The actor that runs the program does not receive its own message, unless its
+    subscription has `own=True`.
+
+    Args:
+        topic: The topic.
+        message: The message.
+        key: The key; None for the key that the topic's function returns.
+
+    Returns:
+        A program that returns None when the broker has the message.
+
+    Raises:
+        TypeError: If *topic* is not a topic, the message none of it, or *key* is not a string or
+            integer.
+    """
+    return Publish(topic, message, a_topic("free_publish", topic).key_of(message, key))
+
+
+def free_publish_gather(
+    topic: Topic[M], message: M, *, timeout: float | None = None
+) -> Program[list[Exit[Any, AskFailed]], Never]:
+    """Ask all subscribers of a topic concurrently, and return their replies.
+
+    It asks only actors of this system that have subscribed without a group.
+
+    Args:
+        topic: The topic.
+        message: The message.
+        timeout: Seconds to wait for each reply, as in `free_ask`.
+
+    Returns:
+        A program that returns an `Exit` for each subscriber, in the order of subscription:
+        `Succeeded(reply)`, or `FailedWith(error)`. A failure does not interrupt the other asks.
+
+    Raises:
+        TypeError: If *topic* is not a topic, the message none of it, or *timeout* is not a number.
+        ValueError: If *timeout* is negative or NaN.
+    """
+    a_topic("free_publish_gather", topic).key_of(message)
+    waiting_time("free_publish_gather", timeout)
+
+    def ask_all(refs: tuple[ActorRef[Any], ...]) -> Program[list[Exit[Any, AskFailed]], Never]:
+        return gather([free_ask(ref, message, timeout=timeout) for ref in refs], mode="collect")
+
+    return Subscribers(topic).bind(ask_all)
+
+
+def free_subscribe(
+    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None
+) -> Program[None]:
+    """Subscribe an actor to a topic, until the actor stops.
+
+    Args:
+        topic: The topic, or a `Subscription` for more options. An equal second subscription has no
+            effect.
+        ref: An actor of the same system; None for the actor that runs the program.
+
+    Returns:
+        A program that returns None.
+
+    Raises:
+        TypeError: If *topic* is neither, or *ref* is not an `ActorRef`.
+    """
+    return _subscribe("free_subscribe", topic, ref, ends=False)
+
+
+def free_unsubscribe(
+    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None
+) -> Program[None]:
+    """Unsubscribe an actor from a topic.
+
+    Messages that are already in its mailbox are still handled.
+
+    Args:
+        topic: The argument of `free_subscribe`. If the actor is not subscribed, nothing changes.
+        ref: The actor; None for the actor that runs the program.
+
+    Returns:
+        A program that returns None.
+
+    Raises:
+        TypeError: If *topic* is neither a topic nor a subscription, or *ref* is not an `ActorRef`.
+    """
+    return _subscribe("free_unsubscribe", topic, ref, ends=True)
+
+
+def _subscribe(
+    where: str, topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None, *, ends: bool
+) -> Program[None]:
+    if ref is not None:
+        a_ref(where, ref)
+    return Subscribe(subscription_of(where, topic), ref, ends=ends)

@@ -1,0 +1,94 @@
+"""`Trace`: the events of a run or dry run."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import override
+
+import effactor.traces._as_json as as_json
+import effactor.traces._html as html
+import effactor.traces._mermaid as mermaid
+import effactor.traces._text as text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor.programs._exits import Exit
+    from effactor.traces._record import TraceRecord
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Trace:
+    """The events of a run or dry run, in order.
+
+    `print(trace)` shows a tree; in a notebook it is a diagram.
+
+    Attributes:
+        records: The events.
+        outcome: The exit of the program; None if it is unknown, or if the trace contains several
+            programs.
+    """
+
+    records: tuple[TraceRecord, ...]
+    outcome: Exit[Any, Any] | None = None
+
+    def __len__(self) -> int:
+        """Count the records."""
+        return len(self.records)
+
+    def __iter__(self) -> Iterator[TraceRecord]:
+        """Iterate over the records in order."""
+        return iter(self.records)
+
+    def to_text(self) -> str:
+        """Write the trace as a tree.
+
+        Returns:
+            A line for each record.
+        """
+        return text.to_text(self.records)
+
+    def to_mermaid(self) -> str:
+        """Draw the trace as a Mermaid sequence diagram.
+
+        Returns:
+            The diagram's source for Markdown, a notebook or the Mermaid editor. Long texts are
+            shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always
+            complete.
+        """
+        return mermaid.to_mermaid(self.records)
+
+    def to_json(self, *, indent: int | None = 2) -> str:
+        """Write the trace as JSON.
+
+        Args:
+            indent: Spaces for each level; None puts all on one line.
+
+        Returns:
+            An object with `records` and `outcome`. A message is an object with `type` and `fields`,
+            without fields that its class excludes from its repr. Equal traces have equal JSON.
+        """
+        return as_json.to_json(self, indent)
+
+    def to_html(self) -> str:
+        """Draw the trace as a sequence diagram in HTML.
+
+        Returns:
+            An element for any page. It needs no script and no network. Texts are cut to fit,
+            and at most 200 records are drawn.
+        """
+        return html.sequence(self.records)
+
+    def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
+        """Show the diagram in a notebook."""
+        return html.for_notebooks(self.to_text(), self.to_html())
+
+    @override
+    def __str__(self) -> str:
+        return self.to_text()
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Trace of {len(self.records)} records>"

@@ -1,0 +1,129 @@
+"""Scopes: the forks and open resources of a program, which are ended with it.
+
+A scope is made when it gets its first fork or resource. It ends as Trio's nurseries and
+ZIO's scopes do: the forks are interrupted together and awaited, then the finalisers
+run, last registered first.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, final
+
+from typing_extensions import override
+
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import Composite, Program, Pure
+from effactor.programs._resources import Ensure
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor_interpreters.fibers.fiber import Fiber
+
+
+class Member:
+    """Something that ends with a scope. Unless a subclass says otherwise, nothing runs in it."""
+
+    __slots__ = ()
+
+    def interrupt(self) -> None:
+        """End it as soon as may be."""
+
+    def when_ended(self, callback: Callable[[], None]) -> bool:
+        """Call *callback* when it has ended; False if it has already."""
+        del callback
+        return False
+
+    def unseen(self) -> list[tuple[int, Any]]:
+        """List the failures and defects that were not reported."""
+        raise NotImplementedError
+
+    def fibers(self) -> Sequence[Fiber]:
+        """List the fibers that run it."""
+        return ()
+
+
+class Scope:
+    """The forks and finalisers of a program, which end with it."""
+
+    __slots__ = ("finalizers", "is_over", "members", "outer", "outer_spawn_scope")
+
+    def __init__(self, outer: Scope | None = None, outer_spawn_scope: Scope | None = None) -> None:
+        self.outer: Scope | None = outer  # that a `scoped` program has around it
+        self.outer_spawn_scope: Scope | None = outer_spawn_scope  # the next `scoped` further out
+        self.members: dict[Member, None] = {}  # forks that run, or whose result was not read yet
+        self.finalizers: list[Program[Any, Any, Any]] = []  # in order of registration
+        self.is_over: bool = False  # whether its forks have ended, and their results are not needed
+
+    def is_empty(self) -> bool:
+        """Say whether there is nothing to end."""
+        return not self.members and not self.finalizers
+
+    def closing(self) -> Program[Any, Any, Any]:
+        """Make the program that ends it, to be run masked by the scope's own fiber.
+
+        A finaliser that dies does not keep the others from running.
+        """
+        if not self.members:
+            self.is_over = True
+            return self.finalizing()
+        return Ensure(EndForks(self), RunFinalizers(self))
+
+    def finalizing(self) -> Program[Any, Any, Any]:
+        """Make the program that runs the finalisers, last registered first."""
+        made: Program[Any, Any, Any] = Pure(None)
+        for finalizer in reversed(self.finalizers):
+            made = Ensure(made, finalizer)
+        self.finalizers = []
+        return made
+
+    def cut_off(self) -> list[Fiber]:
+        """Forget what runs and what is open, and return the fibers that end with it."""
+        members, self.members, self.finalizers = self.members, {}, []
+        return [fiber for member in members for fiber in member.fibers()]
+
+
+@final
+class EndForks(InternalOperation[None]):
+    """Interrupt what runs in a scope, and wait for its end. The engine's own operation."""
+
+    __slots__ = ("scope",)
+
+    def __init__(self, scope: Scope) -> None:
+        """Keep the scope."""
+        self.scope: Scope = scope
+
+
+@final
+class RunFinalizers(Composite[Any, Any, Any]):
+    """Run the finalisers of a scope. The engine's own node.
+
+    Which they are is known when the forks have ended: until then they may spawn actors,
+    which the scope has to stop.
+    """
+
+    __slots__ = ("scope",)
+
+    def __init__(self, scope: Scope) -> None:
+        """Keep the scope."""
+        self.scope: Scope = scope
+
+    @override
+    def expand(self) -> Program[Any, Any, Any]:
+        return self.scope.finalizing()
+
+
+@final
+class AmongHandlers(Program[Any, Any, Any]):
+    """Run *source* among the handlers of *effects*. The engine's own node.
+
+    A finaliser runs when the scope ends: outside of `handle`, where it was written.
+    """
+
+    __slots__ = ("effects", "source", "table")
+
+    def __init__(self, source: Program[Any, Any, Any], effects: Any, table: Any) -> None:
+        """Store the fields."""
+        self.source: Program[Any, Any, Any] = source
+        self.effects: Any = effects
+        self.table: Any = table

@@ -1,0 +1,246 @@
+"""`step`: run a program step by step, to write your own interpreter.
+
+The engine evaluates blocks, recoveries, branches, forks, scopes, timeouts and interrupts. The
+caller performs only the operations.
+"""
+
+from __future__ import annotations
+
+import logging
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, cast
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.errors import UnhandledEffect
+from effactor.programs._effect import Perform
+from effactor.programs._environment import Sleep
+from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._operation import Operation
+from effactor.programs._structure import a_program
+from effactor_interpreters.fibers.effects import perform_effect
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.operation_table import ENGINE
+from effactor_interpreters.fibers.virtual_clock import VirtualOwner
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+
+_LOG: Final = logging.getLogger("effactor.program")
+
+A = TypeVar("A")
+E = TypeVar("E")
+
+
+class Request:
+    """An operation for which a program waits. Complete it once, with one of four methods.
+
+    The program then continues until all its branches wait again. If the result is no longer needed,
+    these methods raise `RuntimeError`.
+
+    Attributes:
+        operation: The operation: `Ask`, `Tell`, `Sleep`, `Call` and so on, your own operation, or
+            `Perform` for an effect that the program does not handle. A timeout is a `Sleep`:
+            completing it means that the time is over.
+        is_open: Whether the result is still needed. It is not after the request was completed, or
+            if the program was interrupted, for example because it lost a race.
+        on_withdraw: A function that is called when the result is no longer needed, or None. It can
+            cancel the work for the result. Its exceptions are logged.
+    """
+
+    def __init__(self, stepping: _Stepper, operation: Any, settle: Callable[[Any], object]) -> None:
+        self.operation: Any = operation
+        self.is_open: bool = True
+        self.on_withdraw: Callable[[], None] | None = None
+        self._stepping = stepping
+        self._settle = settle
+        stepping.asked[self] = None
+
+    def answer(self, value: Any = None) -> None:
+        """Complete the operation with a result."""
+        self._end(Succeeded(value))
+
+    def fail(self, error: Any) -> None:
+        """Let the operation fail with *error*, a failure that its type declares."""
+        self._end(FailedWith(error))
+
+    def die(self, defect: BaseException) -> None:
+        """Let the operation raise *defect*, an exception that its type does not declare."""
+        self._end(Died(defect))
+
+    def settle(self, outcome: Exit[Any, Any]) -> None:
+        """Complete the operation with an exit, such as the exit of another interpreter.
+
+        An interrupt becomes a defect of the program.
+
+        Raises:
+            TypeError: If *outcome* is not an exit.
+        """
+        if not isinstance(outcome, Succeeded | FailedWith | Died | Interrupted):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = (
+                f"outcome: must be an exit such as Succeeded(value), got {quoted(outcome)}; for a "
+                "plain value, call answer(value)"
+            )
+            raise TypeError(msg)
+        if isinstance(outcome, Interrupted):
+            outcome = Died(RuntimeError(f"{self!r} was interrupted"))
+        self._end(outcome)
+
+    def _end(self, outcome: Exit[Any, Any]) -> None:
+        self._close()
+        self._settle(outcome)
+        self._stepping.run_on()
+
+    def _close(self) -> None:
+        if not self.is_open:
+            msg = (
+                f"{self!r} needs no result: it already has one, or the program continued without it"
+            )
+            raise RuntimeError(msg)
+        self.is_open = False
+        del self._stepping.asked[self]
+
+    def withdraw(self) -> bool:
+        """Stop wanting an answer; the engine calls it."""
+        if self.is_open:
+            self._close()
+            if self.on_withdraw is not None:
+                try:
+                    self.on_withdraw()
+                except Exception:
+                    # The engine is in the middle of an interrupt, which has to go on.
+                    _LOG.exception("step(program): on_withdraw of %r raised", self)
+        return True
+
+    def cancel(self) -> None:
+        """Stop wanting an answer, as a timer; the engine calls it."""
+        self.withdraw()
+
+    def describe(self) -> str:
+        """Say what is wanted, such as `ask /inventory Look('tea')`."""
+        describe = getattr(self.operation, "describe", None)
+        return quoted(self.operation) if describe is None else str(describe())
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Request {self.describe()}>"
+
+
+class _Table(dict[type[Any], Any]):
+    """Has a function for every operation, also for unknown ones."""
+
+    @override
+    def get(self, key: type[Any], default: Any = None) -> Any:
+        found = super().get(key, default)
+        return _request if found is None and issubclass(key, Operation) else found
+
+
+def _request(operation: Any, fiber: Fiber) -> Any:
+    def settle(outcome: Exit[Any, Any]) -> None:
+        if isinstance(outcome, Died):
+            fiber.resume_died(outcome.defect)  # with a note that says which operation it was
+        else:
+            fiber.resume_as(outcome)
+
+    return fiber.wait(Request(fiber.owner, operation, settle))
+
+
+def _perform(operation: Perform[Any, Any], fiber: Fiber) -> Any:
+    try:
+        return perform_effect(operation, fiber)
+    except UnhandledEffect as error:
+        if error.effect is not operation.effect:
+            raise  # of a handler's own
+    return _request(operation, fiber)
+
+
+_TABLE = _Table({**ENGINE, Perform: _perform})
+
+
+class _Stepper(VirtualOwner):
+    """Owns the fibers of a program that is stepped by hand."""
+
+    description = "step(program)"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.asked: dict[Request, None] = {}
+        self._running = False
+
+    @override
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Any:
+        """Let time be one more thing that the interpreter decides about."""
+
+        def settle(outcome: Exit[Any, Any]) -> None:
+            if isinstance(outcome, Succeeded):
+                callback()
+
+        return Request(self, Sleep(seconds), settle)
+
+    def run_on(self, begin: Callable[[], object] | None = None) -> None:
+        """Run what can go on, *begin* first, unless the program is running already."""
+        if self._running:
+            return
+        self._running = True
+        try:
+            if begin is not None:
+                begin()
+            self.run_ready()
+        finally:
+            self._running = False
+
+
+class Stepping(Generic[A, E]):
+    """A program that runs step by step. All its branches wait for a request."""
+
+    def __init__(self, program: Program[A, E, Any]) -> None:
+        """Run the program until it first waits. `step` is the way to make one."""
+        self._stepper = _Stepper()
+        self._fiber = Fiber(_TABLE, self._stepper)
+        self._stepper.run_on(partial(self._fiber.start, program))
+
+    @property
+    def outcome(self) -> Exit[A, E] | None:
+        """The exit of the program; None while it waits."""
+        return self._fiber.outcome
+
+    @property
+    def requests(self) -> tuple[Request, ...]:
+        """The operations for which the program waits, in order; parallel branches have several."""
+        return tuple(self._stepper.asked)
+
+    def interrupt(self) -> None:
+        """Interrupt the program. Its finalisers may make further requests."""
+        self._fiber.interrupt()
+        self._stepper.run_on()
+
+    def close(self) -> None:
+        """Abandon the program. It performs no more operations."""
+        self._fiber.abandon()
+
+    @override
+    def __repr__(self) -> str:
+        if self.outcome is not None:
+            return f"<Stepping {self.outcome}>"
+        return f"<Stepping {list(self.requests)}>"
+
+
+def step(program: Program[A, E, Any]) -> Stepping[A, E]:
+    """Run a program until it waits, and let the caller perform its operations.
+
+    Args:
+        program: The program. It may perform effects that it does not handle.
+
+    Returns:
+        The program, with the `requests` to complete or its `outcome`. After each completed request,
+        the program continues on the caller's stack. If there is neither an outcome nor a request,
+        the program can never continue. Call `close` if you stop before its end.
+
+    Raises:
+        TypeError: If *program* is not a program.
+    """
+    return Stepping(cast("Program[A, E, Any]", a_program("step", "program", program)))

@@ -1,0 +1,267 @@
+"""`Scheduler`: the run queue of a system, which gives actors and programs their turns.
+
+After each slice of time the event loop gets a turn. The scheduler also keeps idle drivers, and
+knows who is running.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from threading import get_ident
+from time import monotonic
+from typing import TYPE_CHECKING, Any, Final, cast
+from weakref import WeakKeyDictionary
+
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks, supported
+from effactor_interpreters.runtime.scheduling.task_protocol import TaskProtocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.asking.deadlocks import Outsider
+    from effactor_interpreters.runtime.dispatch.driver import Driver
+    from effactor_interpreters.runtime.scheduling.run import Run
+    from effactor_interpreters.runtime.system.event_stream import Events
+    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.world import LoopEnd, World
+
+SLICE: Final = 0.002
+"""Seconds of actors' work before the event loop gets a turn."""
+
+_TURNS_BETWEEN_CLOCKS: Final = 16
+_SPARE_DRIVERS: Final = 256
+
+
+class Scheduler:
+    """Decides whose turn it is, within what the world allows."""
+
+    def __init__(self, name: str, world: World) -> None:
+        self.name: str = name  # first segment of full paths
+        self.is_nameless: bool = False  # was given no name, and gets one with its loop
+        self.is_private: bool = False  # belongs to one actor, which `start` started
+        self.world = world
+        self.loop: Any = None
+        self.time: Callable[[], float] = monotonic  # the loop's clock
+        self.loop_end: LoopEnd | None = None  # watches for the end of the loop, where loops end
+        self.thread: int = 0
+        self.ready: deque[Any] = deque()  # the run queue: cells and fibers
+        self.scheduled: bool = False  # whether the world has been asked to drain it
+        # Asks that may still be handled on the sender's stack before a look at the clock.
+        self.budget: int = 0
+        self.told: int = 0  # messages since the last turn of actors, in coroutines
+        self.deadline: float = 0.0  # of the slice of time, on the world's clock
+        self.output: Any = None  # the reply of the handler that ended on a sender's stack
+        self.pool: list[Driver] = []  # idle; their number is the depth that is left on the stack
+        self.spare: list[Driver] = []  # those that came back after a suspension
+        self.mailboxes: list[deque[Any]] = []  # empty ones, to use again
+        self.native: bool = True  # whether cells can be the current task here
+        # The cell behind each task, where they cannot.
+        self.turns: WeakKeyDictionary[Any, Cell] | None = None
+        # What stands for the tasks and runs that take items of streams.
+        self.outsiders: WeakKeyDictionary[Any, Outsider] | None = None
+        # The sender of messages that no handler sends: the run whose program is executed, or the
+        # actor that scheduled the message of a timer.
+        self.running: Run | Cell | None = None
+        self.settled: int = 0  # how many asks have been settled, for `deadlocks`
+        # The actor whose handler runs for a sender that waits for a limited time, and the end of
+        # that time, on the loop's clock.
+        self.limited: tuple[Cell, float] | None = None
+        # How many messages are being handled that have something to pass on, `limited` included:
+        # only then must an ask look for it.
+        self.limits: int = 0
+        self.observed: bool = False  # whether somebody listens to events
+        self.traced: bool = False  # whether somebody listens to what happens to messages
+        self.events: Events  # of every system
+        self.reactions: dict[type[Any], Callable[[Cell, Any], Any]]  # to system messages
+        # Seconds for which a handler may hold the event loop without a warning; None for ever.
+        self.slow: float | None = None
+        # For how long the handlers have held it that ran on the stack of the present one.
+        self.held: float = 0.0
+        self.ask_timeout: float | None = None  # seconds that an ask waits if it says nothing itself
+
+    def bind(self) -> None:
+        """Attach the system to the running event loop, once.
+
+        Raises:
+            RuntimeError: If no loop runs, or the system belongs to another one.
+        """
+        if (
+            self.loop is not None
+            and get_ident() == self.thread
+            and current_tasks.get(self.loop) is not None
+        ):
+            return  # a task of it runs in this thread; asking asyncio takes four times as long
+        try:
+            loop = self.world.loop()
+        except RuntimeError:
+            raise RuntimeError(self._no_loop()) from None
+        if self.loop is loop:
+            return
+        if self.loop is not None:
+            if self.loop.is_closed() and self.loop_end is not None:
+                self.loop_end.loop_is_closed()
+            raise RuntimeError(self._another_loop())
+        self.loop = loop
+        if type(loop).time is not asyncio.BaseEventLoop.time or "time" in vars(loop):
+            self.time = loop.time  # of its own; asyncio's takes a call more
+        self.thread = get_ident()
+        self.native = supported(loop)
+        depth = MAX_DEPTH if self.world.inline else 1
+        self.pool = [self.make_driver() for _ in range(depth)]
+        # Every scheduler is a system's.
+        system = cast("System", self)
+        if self.is_nameless:
+            self.name = self.world.names.nameless(system)
+        self.loop_end = self.world.bound(system)
+        if self.slow is None and loop.get_debug():
+            self.slow = loop.slow_callback_duration
+        if self.slow is not None:
+            self.traced = True  # all messages travel in envelopes, where handlers are timed
+
+    def _no_loop(self) -> str:
+        if self.loop is None:
+            return (
+                f"the actor system {self.name!r} needs a running event loop; use it in a "
+                "coroutine, such as the one that asyncio.run runs"
+            )
+        if self.loop.is_closed():
+            return self._another_loop()
+        return (
+            f"the actor system {self.name!r} runs on the thread of its event loop, and this is "
+            "another thread; call ref.tell_threadsafe or ref.ask_threadsafe"
+        )
+
+    def _another_loop(self) -> str:
+        if self.loop.is_closed():
+            return (
+                f"the event loop of the actor system {self.name!r} is closed, and the system "
+                "stopped with it; create a new ActorSystem in each event loop"
+            )
+        return (
+            f"the actor system {self.name!r} belongs to another event loop; call "
+            "ref.tell_threadsafe or ref.ask_threadsafe, or create a system for each loop"
+        )
+
+    def renew(self) -> bool:
+        """Say whether an ask may still be handled on the sender's stack."""
+        return (
+            self.world.inline
+            and self.world.clock() < self.deadline
+            # Not at each ask: on another thread it is queued, and the world refuses that.
+            and get_ident() == self.thread
+        )
+
+    def spend(self) -> bool:
+        """Say whether an ask may be handled on the sender's stack, and count it if so."""
+        if not self.pool or not (self.budget or self.renew()):
+            return False
+        self.budget = self.budget - 1 if self.budget else BUDGET
+        return True
+
+    def limit(self, limited: tuple[Cell, float] | None) -> None:
+        """Learn whose handler goes on now, and how long its reply is waited for."""
+        self.limits += (limited is not None) - (self.limited is not None)
+        self.limited = limited
+
+    def make_ready(self, item: Any) -> None:
+        """Put a cell or a fiber into the run queue."""
+        self.ready.append(item)
+        if not self.scheduled:
+            self.scheduled = True
+            self.world.schedule(self.drain)
+
+    def drain(self) -> None:
+        """Run what is ready, until nothing is or the slice of time is over."""
+        self.told = 0
+        ready = self.ready
+        clock, inline = self.world.clock, self.world.inline
+        if inline:
+            self.budget = BUDGET
+            self.deadline = deadline = clock() + SLICE
+            left = _TURNS_BETWEEN_CLOCKS
+        else:
+            # Virtual time does not pass meanwhile: count turns instead.
+            deadline, left = -1.0, len(ready)
+        try:
+            while ready:
+                ready.popleft().run_turn()
+                left -= 1
+                if left <= 0 or (inline and not self.budget):
+                    # Without a budget perhaps an ask has found that the slice is over, and
+                    # waits in the queue: turns in this slice would bring it nothing.
+                    if clock() >= deadline:
+                        break
+                    left = _TURNS_BETWEEN_CLOCKS
+        finally:
+            self.budget = 0  # so the next ask checks the clock and the thread
+            if ready:
+                self.world.schedule(self.drain)
+            else:
+                self.scheduled = False
+
+    async def let_others_run(self) -> None:
+        """Give the event loop a turn: a coroutine that only tells would never end its step."""
+        self.told = 0
+        await self.world.let_others_run()
+
+    def new_driver(self) -> Driver:
+        """Take a driver that came back after a suspension, or make one."""
+        return self.spare.pop() if self.spare else self.make_driver()
+
+    def make_driver(self) -> Driver:
+        """Make a driver."""
+        raise NotImplementedError
+
+    def recycle(self, driver: Driver) -> None:
+        """Keep a driver for later."""
+        if len(self.spare) < _SPARE_DRIVERS:
+            self.spare.append(driver)
+
+    def has_turn(self, task: Any, cell: Cell) -> None:
+        """Learn which actor a task runs for, where the actor cannot be the task itself."""
+        if self.turns is None:
+            self.turns = WeakKeyDictionary()
+        self.turns[task] = cell
+
+    def current_cell(self) -> Cell | None:
+        """Return the actor whose handler calls this, or None outside of handlers."""
+        task = current_tasks.get(self.loop)
+        if isinstance(task, TaskProtocol):
+            return cast("Cell", task)
+        return None if self.turns is None or task is None else self.turns.get(task)
+
+    def actor_or_run(self) -> Cell | Run | None:
+        """Return the actor or run that acts, or None."""
+        task = current_tasks.get(self.loop)
+        if isinstance(task, TaskProtocol):
+            return cast("Cell", task)
+        return self.running if self.turns is None else self.current_cell() or self.running
+
+    def sender(self) -> Any:
+        """Return who sends what is sent now: a cell, a run, a task, or None."""
+        cell = self.current_cell()
+        if cell is not None:
+            return cell
+        return self.running or current_tasks.get(self.loop)
+
+
+BUDGET: Final = 16
+"""Asks handled on the sender's stack between two looks at the clock."""
+
+MANY_TOLD: Final = 256
+"""Messages that are told before the event loop gets a turn: a power of two."""
+
+MANY_TOLD_MASK: Final = MANY_TOLD - 1
+"""`not count & MANY_TOLD_MASK` holds for each multiple of `MANY_TOLD`."""
+
+MAX_DEPTH: Final = 104
+"""Asks nested on one stack. One takes 4 to 5 of Python's 1000 recursion levels."""
+
+RESERVE: Final = 48
+"""Drivers that programs leave in the pool: an ask by or of one takes 9 to 11 of Python's 1000
+recursion levels, so programs may nest less deeply than coroutines."""
+
+RESERVE_OF_ENVELOPES: Final = 64
+"""The same for messages in envelopes: a followed task takes 19 levels."""

@@ -1,0 +1,192 @@
+"""`Channel`: a bounded buffer between code that produces items and a stream or loop."""
+
+from __future__ import annotations
+
+from asyncio import CancelledError, Future, get_running_loop
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.errors import ChannelClosed, ChannelFull
+from effactor.streams._stream import unacknowledged
+from effactor_interpreters.runtime.streamed_replies.early_exit import Pulled
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+    from collections.abc import Callable, Iterator
+
+A = TypeVar("A")
+
+Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
+
+_RULES: Final[tuple[str, ...]] = get_args(Overflow)
+
+
+@final
+class Channel(Pulled[A]):
+    """A bounded buffer of items for one consumer: `stream_of(channel)`, or `async for`.
+
+    When the consumer ends, the channel is closed. All calls must be on the thread of one event
+    loop.
+
+    Attributes:
+        dropped: Number of items that were dropped, or that still waited when the consumer ended.
+    """
+
+    def __init__(self, capacity: int, overflow: Overflow = "block") -> None:
+        """Create an empty channel.
+
+        Args:
+            capacity: Number of items that can wait, at least 1.
+            overflow: The rule for an item that finds the channel full. `"block"`: `offer` waits for
+                room. `"reject"`: `offer` raises `ChannelFull`. `"drop_newest"`: the new item is
+                dropped. `"drop_oldest"`: the oldest item is dropped.
+
+        Raises:
+            TypeError: If *capacity* is not an integer.
+            ValueError: If *capacity* is below 1, or *overflow* is unknown.
+        """
+        super().__init__()
+        self._is_closed = False
+        self._loop: AbstractEventLoop | None = None
+        self._capacity: int = count("Channel", "capacity", capacity)
+        if overflow not in _RULES:
+            rules = " or ".join(map(repr, _RULES))
+            msg = f"Channel: overflow must be {rules}, got {quoted(overflow)}"
+            raise ValueError(msg)
+        self._overflow: Overflow = overflow
+        self._items: deque[A] = deque()
+        self._error: BaseException | None = None
+        self._taker: Future[Iterator[A]] | None = None  # what the stream waits for
+        self._offering: deque[Future[None]] = deque()  # what those wait for who have no room
+        self.dropped: int = 0
+
+    # ------------------------------------------------------------ offering
+
+    async def offer(self, item: A) -> None:
+        """Add an item. If the channel is full and `overflow="block"`, wait for room.
+
+        Raises:
+            ChannelClosed: If the channel is closed, or is closed while the call waits.
+            ChannelFull: If the channel is full, and `overflow="reject"`.
+        """
+        while self._overflow == "block" and self._is_full and not self._is_closed:
+            room = self._future()
+            self._offering.append(room)
+            try:
+                await room
+            except CancelledError:
+                if not room.cancelled():
+                    self._has_room()  # it was this one's turn
+                raise
+        self.offer_nowait(item)
+
+    def offer_nowait(self, item: A) -> None:
+        """Add an item without waiting.
+
+        Raises:
+            ChannelClosed: If the channel is closed.
+            ChannelFull: If the channel is full, and `overflow` is `"block"` or `"reject"`.
+        """
+        if self._is_closed:
+            raise ChannelClosed(item)
+        if self._is_full:
+            if self._overflow in {"block", "reject"}:
+                raise ChannelFull(item, self._capacity)
+            self.dropped += 1
+            if self._overflow == "drop_newest":
+                return
+            self._items.popleft()
+        self._items.append(item)
+        self._wake()
+
+    def close(self) -> None:
+        """Close the channel. The consumer still receives the waiting items, and then ends."""
+        self._is_closed = True
+        self._wake()
+        while self._offering:
+            self._has_room()
+
+    def fail(self, error: BaseException) -> None:
+        """Close the channel with an error, which the consumer receives after the waiting items.
+
+        Raises:
+            TypeError: If *error* is not an exception.
+        """
+        if not isinstance(error, BaseException):  # pyright: ignore[reportUnnecessaryIsInstance]
+            msg = f"fail: error must be an exception, got {quoted(error)}"
+            raise TypeError(msg)
+        if not self._is_closed:
+            self._error = error
+            self.close()
+
+    @property
+    def _is_full(self) -> bool:
+        return len(self._items) >= self._capacity
+
+    def _future(self) -> Future[Any]:
+        self._loop = get_running_loop()
+        return self._loop.create_future()
+
+    def _has_room(self) -> None:
+        """Let the next one go on who waits for room."""
+        while self._offering:
+            room = self._offering.popleft()
+            if not room.done():
+                room.set_result(None)
+                return
+
+    # ------------------------------------------------------------ taking
+
+    @override
+    def pull(self) -> Iterator[A] | Future[Iterator[A]] | None:
+        """Return the items that are there, or wait for some; None at the end."""
+        if self._items:
+            return self._there()
+        if self._error is not None:
+            raise self._error
+        if self._is_closed:
+            return None
+        if self._taker is not None and not self._taker.done():
+            msg = (
+                "a Channel must have only one consumer, but another stream or loop already waits "
+                "for its items; create a Channel for each consumer"
+            )
+            raise RuntimeError(msg)
+        self._taker = self._future()
+        return self._taker
+
+    def _there(self) -> Iterator[A]:
+        while self._items:
+            item = self._items.popleft()
+            self._has_room()
+            yield item
+
+    def _wake(self) -> None:
+        if self._taker is not None and not self._taker.done():
+            self._taker.set_result(self._there())
+
+    @override
+    def taken(self) -> Callable[[], object]:
+        """Return what does nothing: its items need no acknowledgement."""
+        return unacknowledged()
+
+    def leave(self) -> None:
+        """Close the channel, and drop the waiting items."""
+        self.dropped += len(self._items)
+        self._items.clear()
+        self.close()
+
+    @override
+    async def aclose(self) -> None:
+        """Close the channel."""
+        self.leave()
+
+    @override
+    def _forgotten(self) -> None:
+        loop = self._loop
+        if not self._is_closed and loop is not None and not loop.is_closed():
+            loop.call_soon_threadsafe(self.leave)

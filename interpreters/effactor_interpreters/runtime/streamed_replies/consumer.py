@@ -1,0 +1,229 @@
+"""The consumer's end of a streamed reply: `async for item in ref.ask_stream(message)`."""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from typing_extensions import override
+
+from effactor_interpreters.runtime.asking.asker import Asker
+from effactor_interpreters.runtime.asking.deadlines import limit_of, patience
+from effactor_interpreters.runtime.asking.deadlocks import outsider
+from effactor_interpreters.runtime.messages.replies import (
+    FiberWait,
+    Wait,
+    new_reply,
+    outcome,
+    subject,
+    when_settled,
+)
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.streamed_replies.early_exit import Iterated, on_its_thread
+from effactor_interpreters.runtime.streamed_replies.stream import Stream
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Link
+
+
+class ReplyStream(Iterated[Any]):
+    """The items that a handler yields for one ask: `async for item in ref.ask_stream(message)`.
+
+    Leaving the loop stops the handler at once.
+    """
+
+    __slots__ = ("_open", "_stream")
+
+    def __init__(self, open_: Callable[[], Stream]) -> None:
+        super().__init__()
+        self._open = open_
+        self._stream: Stream | None = None
+
+    def send(self) -> Stream:
+        """Send the message. Without this call, the request for the first item does so."""
+        # Kept before it is sent: its handler may begin at once, and have it closed.
+        stream = self._stream = self._open()
+        try:
+            stream.send()
+        except BaseException:
+            self._stream = None
+            raise
+        return stream
+
+    @override
+    async def __anext__(self) -> Any:
+        """Wait for the next item.
+
+        Raises:
+            StopAsyncIteration: After the last one.
+            AskFailed: Or what the handler raised, after the items that came before.
+        """
+        stream, taker = self._stream, None
+        if stream is not None and stream.items:
+            task = current_tasks.get(stream.cell.system.loop)
+            if task is not None and task is stream.latest_task():
+                return stream.take()  # the usual case: it is there, and the consumer is the same
+        try:
+            if stream is None:
+                stream = self.send()
+            system = stream.cell.system
+            asker = Asker(system)
+            taker = asker.cell or outsider(system)
+            stream.taken_by(taker, current_tasks.get(system.loop))
+            while not stream.items and not stream.is_over:
+                check_here(system, "ask_stream")
+                await outcome(next_item(stream, asker))  # others may be faster to take the item
+            if stream.items:
+                return stream.take()
+            stream.end()
+        except CancelledError:
+            if stream is not None:
+                stream.interrupted(taker)
+            raise
+        finally:
+            # A stored exception keeps this frame alive, but it must not keep the stream open.
+            del self
+        error = stream.error
+        if error is None:
+            raise StopAsyncIteration
+        if isinstance(error, StopAsyncIteration):  # would be taken for a good end
+            msg = f"{stream.cell.full_path} raised StopAsyncIteration"
+            raise RuntimeError(msg) from error  # noqa: TRY004 - no type is wrong
+        raise error
+
+    def __await__(self) -> NoReturn:
+        """Refuse.
+
+        Raises:
+            TypeError: Always: there is not one reply to wait for.
+        """
+        msg = (
+            'ask_stream: a stream cannot be awaited; write "async for item in '
+            'ref.ask_stream(...)", or "await ref.ask(...)" for a list of all items'
+        )
+        raise TypeError(msg)
+
+    @override
+    async def aclose(self) -> None:
+        """Leave the stream."""
+        self.close()
+
+    def close(self) -> None:
+        """Leave the stream, and stop the handler if it still runs."""
+        if self._stream is not None:
+            check_here(self._stream.cell.system, "close")
+            self._stream.close()
+
+    @property
+    def is_ended(self) -> bool:
+        """Whether the handler has ended; items may be left."""
+        return self._stream is not None and self._stream.done()
+
+    @property
+    def is_left(self) -> bool:
+        """Whether somebody has left it, or no item came in time: its handler is interrupted."""
+        return self._stream is not None and self._stream.closed
+
+    def unbound(self) -> None:
+        """Let the senders continue without a limit: no items are read until they have ended."""
+        if self._stream is not None:
+            self._stream.unbound()
+
+    @override
+    def _forgotten(self) -> None:
+        """Leave the stream if somebody still has to learn of its end, from any thread."""
+        stream = self._stream
+        if stream is None or stream.cell.system.loop.is_closed():
+            return
+        if stream.done() and not stream.at_end:
+            return
+        on_its_thread(stream.cell.system, stream.close)
+
+
+class _ItemWait(Wait):
+    """What a handler waits for until the next item is there."""
+
+    __slots__ = ("_stream",)
+
+    def __init__(self, stream: Stream, target: Cell, message: Any) -> None:
+        super().__init__(target, message)
+        self._stream = stream
+
+    @override
+    def link(self) -> Link | None:
+        """Return the ask without whose reply the waiter can never go on, if there is one."""
+        return None if self._stream.is_coming else super().link()
+
+
+def next_item(
+    stream: Stream, asker: Asker, for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait
+) -> Any:
+    """Wait until there is an item, or none any more.
+
+    Returns:
+        A reply that is settled then; for a program it is what *for_program* makes.
+
+    Raises:
+        Deadlock: If the handler waits for the consumer of its items.
+    """
+    cell, message = stream.cell, stream.envelope.message
+    timeout = asker.within(stream.timeout)
+    deadlock = None
+    if timeout is None and not stream.is_coming:
+        deadlock = asker.deadlock(cell, message)
+    if deadlock is not None:
+        stream.close(deadlock)
+        raise deadlock
+    reply = new_reply(cell, message, asker.fiber, for_program, partial(_ItemWait, stream))
+
+    if timeout is not None:
+
+        def expired() -> None:
+            if not reply.done():
+                stream.timed_out(timeout)  # which settles the reply
+
+        what = f"timeout of {subject(message)} to {cell.ref.path}"
+        when_settled(reply, cell.system.world.call_later(timeout, expired, what).cancel)
+    stream.when_ready(reply)
+    return reply
+
+
+def ask_stream(
+    cell: Cell,
+    message: Any,
+    timeout: float | None,
+    ahead: int,
+    options: SendOptions | None,
+    *,
+    follows: bool = True,
+) -> ReplyStream:
+    """Ask for a stream of replies; the message is sent when the first item is asked for.
+
+    The arguments are those of `ref.ask_stream`. *follows* tells whether the events of a task are
+    wanted, and not the result alone.
+    """
+
+    def open_() -> Stream:
+        stream = stream_to(cell, message, timeout, ahead, options)
+        stream.follows = follows
+        return stream
+
+    return ReplyStream(open_)
+
+
+def stream_to(
+    cell: Cell, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+) -> Stream:
+    """Make a stream for the current actor or task; its message is not sent yet."""
+    system = cell.system
+    check_here(system, "ask_stream")
+    asker = system.actor_or_run()
+    seconds = patience(system, timeout, "ask_stream")
+    return Stream(cell, message, asker, seconds, limit_of(asker), ahead, options)

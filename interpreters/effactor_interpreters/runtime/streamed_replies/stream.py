@@ -1,0 +1,315 @@
+"""`Stream`: the state of one streamed reply, which the handler and the consumer share.
+
+The handler may be a limited number of items ahead, its credits; then it waits until one is taken.
+So nothing is buffered without a bound. A stream is also the reply object of its ask: the handler's
+end, or its error, settles it, and counts only when all items have arrived.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from functools import partial
+from sys import maxsize
+from typing import TYPE_CHECKING, Any, Final
+from weakref import ref
+
+from effactor.errors import AskCancelled, AskTimeout, Deadlock
+from effactor_interpreters.runtime.asking.deadlocks import Outsider
+from effactor_interpreters.runtime.asking.inline import run_inline
+from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
+from effactor_interpreters.runtime.mailbox.time_to_live import limit_wait
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.messages.replies import Callback
+from effactor_interpreters.runtime.scheduling.scheduler import MAX_DEPTH
+from effactor_interpreters.runtime.scheduling.states import QUEUED, STOPPED
+from effactor_interpreters.runtime.streamed_replies import producer
+from effactor_interpreters.runtime.streamed_replies.producer import END
+
+if TYPE_CHECKING:
+    import asyncio
+    from collections.abc import Callable
+
+    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Wait
+
+_SHALLOW: Final = MAX_DEPTH - 12
+"""So many idle drivers are left where asks are not deeply nested."""
+
+
+def _unknown() -> None:
+    """Take the place of a weak reference to a task, where the task is not known."""
+
+
+class Stream:
+    """One stream of replies, for both of its ends. `send` sends its message.
+
+    *cell* is the actor asked; *asker* is an actor, a run, or None. *limit* is the time on the
+    loop's clock after which the consumer wants no more items.
+    """
+
+    def __init__(
+        self,
+        cell: Cell,
+        message: Any,
+        asker: Any,
+        timeout: float | None,
+        limit: float | None,
+        ahead: int,
+        options: SendOptions | None,
+    ) -> None:
+        self.cell: Cell = cell
+        envelope = MessageEnvelope(cell, message, "ask", asker, options, limit)
+        self.envelope: MessageEnvelope = envelope
+        self.timeout: float | None = timeout  # seconds to wait for each item; None for ever
+        self.follows: bool = True  # whether a task's events are wanted, and not its result alone
+        self.closed: bool = False  # whether the consumer has left
+        self.generates: bool = False  # the handler sends the items, and its reply is none
+        self.error: BaseException | None = None  # why it ended, if it did not end well
+        self.handler_raised: bool = False  # whether that is what the handler raised
+        self.taker: Any = None  # the consumer that took, or waits for, the latest item; or None
+        self.latest_task: Callable[[], Any] = _unknown  # returns the task of this consumer
+        self._takers: list[Any] = []  # all consumers that have taken an item
+        self.at_end: list[Callable[[], object]] = []  # called once, when all is over
+        self.credits: int = ahead  # how many more the handler may send before one is taken
+        self.items: deque[Any] = deque()
+        self._early: dict[int, Any] = {}  # that overtook another
+        self._expected = 0
+        self.produced: int = 0  # how many items it has sent
+        self.producers: deque[Wait | asyncio.Future[None]] = deque()  # who waits until one is taken
+        self._ended = False
+        self._waiting: list[Any] = []
+        envelope.stream, envelope.is_simple = self, False
+
+    def send(self) -> None:
+        """Send the ask."""
+        envelope = self.envelope
+        token = envelope.cancellation
+        if token is not None:
+            self.at_end.append(token.on_cancel(self._cancelled))
+            if self.closed:
+                return
+        asker: Any = getattr(envelope.sender_cell, "front", None)
+        if asker is not None:
+            # A consumer that crashes runs no `finally`, so it cannot close the stream.
+            self.at_end.append(call_when_stopped(asker, lambda _: self.close(), self.done))
+        self.cell.system.world.deliver(self.cell, item_of(envelope, self))
+        limit_wait(envelope, self)
+        # Within the slice of time the first items are there without a turn of the loop. Streams
+        # of streams take 15 levels of recursion each: only the outermost do it.
+        if len(self.cell.system.pool) >= _SHALLOW:
+            run_inline(self.cell)
+
+    # ------------------------------------------------------------ the reply
+
+    @property
+    def has_sent(self) -> bool:
+        """Whether its handler has yielded items."""
+        return self.produced > 0
+
+    def done(self) -> bool:
+        """Tell whether it is settled, or no longer needed."""
+        return self._ended or self.closed
+
+    def add_done_callback(self, function: Callable[[Any], object]) -> None:
+        """Call *function* when the consumer has left, or has taken all items."""
+        self.at_end.append(partial(function, self))
+
+    def set_result(self, value: Any) -> None:
+        """Settle with the handler's end; the reply of one that is no generator is an item."""
+        if value is not END and not self.generates:
+            self.items.append(value)
+        self._settle(None)
+
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with the reason why nothing comes any more."""
+        self._settle(error)
+
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what the handler raised."""
+        self.handler_raised = True
+        if not is_declared(self.envelope.message, error):
+            self.at_end.append(partial(self._failed_unheard, error))
+        self._settle(error)
+
+    def _failed_unheard(self, error: BaseException) -> None:
+        # The consumer left before it took the last items, so it did not get the error that follows
+        # them. A deadlock is different: the consumer already got this error.
+        if self.closed and not isinstance(error, Deadlock):
+            self.cell.system.world.failed(self.cell, self.envelope.message, error)
+
+    def cancel(self, msg: Any = None) -> bool:
+        """Leave the stream."""
+        del msg
+        return self.close()
+
+    def _settle(self, error: BaseException | None) -> None:
+        if self.done():
+            return
+        self._ended, self.error = True, error
+        self.cell.system.settled += 1
+        self._ready()
+
+    def push(self, item: Any) -> None:
+        """Send an item, even if there is no room, unless the consumer has left."""
+        if self.closed:
+            return
+        number = self.produced
+        self.produced = number + 1
+        self.credits -= 1
+        system = self.cell.system
+        if system.world.instant:  # nothing can happen to it on its way
+            self.arrive(number, item)
+            return
+        source = system.current_cell() or self.cell
+        way = system.world.returning(
+            Callback(partial(self.arrive, number), lambda: self.closed, self.close),
+            source,
+            "item",
+            self.envelope,
+        )
+        way.set_result(item)
+
+    produce: Any = producer.produce
+    room: Any = producer.room
+
+    def arrive(self, number: int, item: Any) -> None:
+        """Take an item in, in order."""
+        if number == self._expected:  # always so in live runs
+            self.items.append(item)
+            self._expected += 1
+        else:
+            self._early[number] = item
+        while self._early and self._expected in self._early:
+            self.items.append(self._early.pop(self._expected))
+            self._expected += 1
+        if self._waiting:
+            self._ready()
+
+    def _ready(self) -> None:
+        if self._waiting and (self.items or self.is_over):
+            waiting, self._waiting = self._waiting, []
+            for reply in waiting:
+                if reply.done():
+                    continue
+                if self.items or self.is_over:
+                    reply.set_result(self)
+                else:
+                    self._waiting.append(reply)  # others were faster
+
+    # ------------------------------------------------------------ the consumer's end
+
+    @property
+    def is_over(self) -> bool:
+        """Whether no item will come any more."""
+        return self.closed or (self._ended and self._expected >= self.produced)
+
+    @property
+    def is_coming(self) -> bool:
+        """Whether an item is there or on its way: a wait for it ends."""
+        return bool(self.items) or self._expected < self.produced
+
+    def take(self) -> Any:
+        """Take the item that is there, and let the handler go on."""
+        item = self.items.popleft()
+        self.credits += 1
+        if self.producers:
+            self.offer_room()
+        return item
+
+    def offer_room(self) -> None:
+        """Let the next sender that waits for room go on, if there is room."""
+        if self.credits > 0:
+            self._let_on()
+
+    def _let_on(self) -> None:
+        """Let the first sender that waits for room go on."""
+        while self.producers:
+            producer = self.producers.popleft()
+            if not producer.done():
+                producer.set_result(None)
+                return
+
+    def unbound(self) -> None:
+        """Let all send their items: no items are read until they have ended."""
+        self.credits = maxsize
+        while self.producers:
+            self._let_on()
+
+    def taken_by(self, taker: Any, task: Any = None) -> None:
+        """Learn who is about to take an item.
+
+        That is an actor's cell, a run, what stands for a task, or None if it is not known. *task*
+        is the task that it runs as; None if it is no coroutine.
+        """
+        # It must not be kept: it has what it raised, and so the stream.
+        self.latest_task = _unknown if task is None else ref(task)
+        if taker is not self.taker:
+            self.taker = taker
+            if taker is not None and taker not in self._takers:
+                # Each item may be taken by a task of its own.
+                self._takers = [*(each for each in self._takers if _runs(each)), taker]
+
+    def has_other_takers(self, taker: Any) -> bool:
+        """Return whether there is another consumer than *taker*."""
+        return any(each is not taker and _runs(each) for each in self._takers)
+
+    def interrupted(self, taker: Any) -> None:
+        """Close the stream if its only consumer, *taker*, was cancelled while it waited."""
+        if not self.has_other_takers(taker):
+            reason = "the consumer of the items was cancelled"
+            self.close(AskCancelled(self.cell.full_path, self.envelope.message, reason))
+
+    def when_ready(self, reply: Any) -> None:
+        """Settle *reply* when there is an item, or none any more."""
+        # Those who gave up must not pile up while nothing comes.
+        self._waiting = [*(each for each in self._waiting if not each.done()), reply]
+
+    def timed_out(self, seconds: float) -> None:
+        """Leave the stream because no item came in so many seconds."""
+        self.close(AskTimeout(self.cell.full_path, self.envelope.message, seconds))
+
+    def _cancelled(self) -> None:
+        # If the handler has started, the envelope cancels it.
+        self._leave(self.envelope.cancelled_error())
+        self._ready()
+
+    def close(self, error: BaseException | None = None) -> bool:
+        """Leave the stream: its handler is cancelled at once.
+
+        Later requests for an item get the error, or the end. Returns whether the stream was open.
+        """
+        if not self._leave(error):
+            return False
+        if not self._ended and self.envelope.is_handled:
+            self.envelope.handled_by.cancel()
+        self._ready()  # the handler is cancelled before the consumer continues
+        return True
+
+    def _leave(self, error: BaseException | None) -> bool:
+        if self.closed:
+            return False
+        self.closed, self.error, self.handler_raised = True, error, False
+        self.items.clear()
+        self._early.clear()
+        while self.producers:  # producers in other tasks continue without a consumer
+            self._let_on()
+        self.cell.system.settled += 1
+        if not self._ended and not self.envelope.is_handled:
+            self.cell.system.world.asker_left(self.cell)
+        self.end()
+        return True
+
+    def end(self) -> None:
+        """Call the functions for the end: all items are taken, or the consumer has left."""
+        functions, self.at_end = self.at_end, []
+        for function in functions:
+            function()
+
+
+def _runs(taker: Any) -> bool:
+    if type(taker) is Outsider:
+        return taker.runs
+    state: int = taker.state
+    return QUEUED < state < STOPPED
