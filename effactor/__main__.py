@@ -13,11 +13,7 @@ _WRONG_INPUT: Final = 2
 
 
 def main() -> int:
-    """Run the command line, or say how to install it.
-
-    Returns:
-        The exit status.
-    """
+    """Run the command line, or say how to install it."""
     if not (find_spec("click") and find_spec("rich")):
         sys.stderr.write("effactor: the command line needs: pip install 'effactor[cli]'\n")
         return _WRONG_INPUT

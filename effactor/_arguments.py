@@ -18,31 +18,14 @@ def count(
     most: float = math.inf,
     hint: str = "",
 ) -> int:
-    """Return *value* if it is a whole number within bounds.
-
-    Args:
-        where: The function that received it, for the error.
-        argument: The argument's name.
-        value: What was given.
-        least: The smallest it may be.
-        most: The largest it may be.
-        hint: What to write instead, for the error.
-
-    Returns:
-        The value.
-
-    Raises:
-        TypeError: If it is not a whole number.
-        ValueError: If it is out of bounds.
-    """
+    """Return *value* if it is a whole number within bounds."""
     error: type[Exception] = TypeError
     if isinstance(value, int) and not isinstance(value, bool):
         if least <= value <= min(most, sys.maxsize):  # more has too many digits to write out
             return value
         error = ValueError
     bounds = f">= {least}" if most == math.inf else f"from {least} to {most}"
-    msg = f"{where}: {argument} must be a whole number {bounds}, got {quoted(value)}{hint}"
-    raise error(msg)
+    raise error(f"{where}: {argument} must be a whole number {bounds}, got {quoted(value)}{hint}")
 
 
 def number(
@@ -59,32 +42,18 @@ def number(
     """Return *value* if it is a finite number within bounds.
 
     Args:
-        where: The function that received it, for the error.
-        argument: The argument's name.
-        value: What was given.
-        kind: What it is, in words.
-        least: The smallest it may be.
         above: Whether it must be more than *least*.
-        most: The largest it may be.
-        others: What else is allowed, for the error of a number out of bounds.
-
-    Returns:
-        The value.
-
-    Raises:
-        TypeError: If it is not a number.
-        ValueError: If it is NaN, infinite or out of bounds.
     """
     if isinstance(value, bool) or not isinstance(value, int | float):
         hint = "; give its total_seconds()" if hasattr(value, "total_seconds") else ""
-        msg = f"{where}: {argument} must be a {kind}, got {quoted(value)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: {argument} must be a {kind}, got {quoted(value)}{hint}")
     if least <= value <= most and not (above and value == least):
         return value
     low = f"{'>' if above else '>='} {least:g}"
     bounds = low if most == sys.float_info.max else f"from {least:g} to {most:g}"
-    msg = f"{where}: {argument} must be a finite {kind} {bounds}{others}, got {quoted(value)}"
-    raise ValueError(msg)
+    raise ValueError(
+        f"{where}: {argument} must be a finite {kind} {bounds}{others}, got {quoted(value)}"
+    )
 
 
 def seconds(where: str, argument: str, value: Any) -> float | None:

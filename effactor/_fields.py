@@ -19,9 +19,6 @@ _ABSENT = object()
 def names_of(cls: type[Any]) -> tuple[str, ...] | None:
     """List the fields of a class's instances that take part in equality.
 
-    Args:
-        cls: Any class.
-
     Returns:
         The names, for dataclasses, attrs, pydantic, msgspec, named tuples, refs,
         programs, timers and exceptions (their `args`); None for any other class.
@@ -61,9 +58,6 @@ def _own_names(cls: type[Any]) -> tuple[str, ...] | None:
 def fields(value: object) -> list[tuple[str, Any]] | None:
     """List the fields of a value that take part in equality, in the order of its class.
 
-    Args:
-        value: Any value.
-
     Returns:
         Pairs of name and value, without those that were never set; None if its
         class has no fields that can be known.
@@ -78,9 +72,6 @@ def fields(value: object) -> list[tuple[str, Any]] | None:
 
 def shown_fields(value: object) -> list[tuple[str, Any]] | None:
     """List the fields of a value that people may see: what its class hides stays hidden.
-
-    Args:
-        value: Any value.
 
     Returns:
         As `fields` does; None also if its class has a repr of its own.

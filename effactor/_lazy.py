@@ -23,13 +23,8 @@ def public_names(
     take any other name for `Any`.
 
     Args:
-        module: The module's `__name__`.
         homes: Names that load at their first use, each with the module that has it, and with the
             name there if that is another: `"effactor.interpreters:LocalAgentEngine"`.
-        submodules: Public modules of the package that load at their first use.
-
-    Returns:
-        Both functions.
     """
     late: dict[str, str] = dict(homes or {})
     parts = frozenset(submodules)

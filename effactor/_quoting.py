@@ -33,7 +33,6 @@ def quoted(value: Any, width: int = 200) -> str:
     """Write a value as its repr does, but short.
 
     Args:
-        value: Any value.
         width: Most characters.
 
     Returns:
@@ -47,11 +46,7 @@ def error_text(error: object, width: int = 400) -> str:
     """Write an error as the last line of a traceback does.
 
     Args:
-        error: An exception, or another value with which a program failed.
         width: Most characters.
-
-    Returns:
-        One line, such as `ValueError: no such item`.
     """
     name = type(error).__name__
     if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
@@ -73,7 +68,6 @@ def one_line(text: str, width: int) -> str:
     """Put a text on one line.
 
     Args:
-        text: Any text.
         width: Most characters; longer text ends in `...`.
 
     Returns:
@@ -89,34 +83,17 @@ def one_line(text: str, width: int) -> str:
 
 
 def without_addresses(text: str) -> str:
-    """Take memory addresses out of a repr.
-
-    Args:
-        text: Text such as `<Foo object at 0x7f01>`.
-
-    Returns:
-        Text such as `<Foo object>`.
-    """
+    """Take memory addresses out of a repr."""
     return _ADDRESS.sub("", text)
 
 
 def class_of(value: object) -> Any:
-    """Return the class of a value, without what type checkers infer about it.
-
-    Args:
-        value: Any value.
-
-    Returns:
-        Its class.
-    """
+    """Return the class of a value, without what type checkers infer about it."""
     return type(value)
 
 
 def repr_fields(value: Any) -> list[tuple[str, Any]] | None:
     """List the fields that a value's repr shows.
-
-    Args:
-        value: Any value.
 
     Returns:
         Pairs of name and value, for dataclasses, attrs, pydantic, msgspec and named tuples; None
@@ -156,13 +133,7 @@ def names_in_repr(cls: Any) -> tuple[str, ...] | None:
 
 
 def _write(value: Any, room: int, level: int) -> str:
-    """Write at least the first *room* characters of a value.
-
-    Args:
-        value: The value.
-        room: How many there is room for.
-        level: How many containers it is inside of.
-    """
+    """Write at least the first *room* characters of a value."""
     if room <= 0:
         return "..."
     return _guarded(_WRITERS.get(type(value).__repr__, _other), value, room, level)

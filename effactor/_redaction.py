@@ -40,23 +40,21 @@ def without(redact: Redact | None) -> Generator[None]:
 
     Args:
         redact: What; None for nothing.
-
-    Raises:
-        TypeError: If it is neither a pattern nor a function.
-        ValueError: If the pattern is none.
     """
     if isinstance(redact, str | re.Pattern):
         try:
             pattern = re.compile(redact)
         except re.error as error:
-            msg = f"redact must be a regular expression, got {redact!r}: {error}"
-            raise ValueError(msg) from None
+            raise ValueError(
+                f"redact must be a regular expression, got {redact!r}: {error}"
+            ) from None
         token = _current.set(lambda text: pattern.sub(REDACTED, text))
     elif redact is None or callable(redact):
         token = _current.set(redact)
     else:
-        msg = f"redact must be a pattern or a function of a string, got {type(redact).__name__}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"redact must be a pattern or a function of a string, got {type(redact).__name__}"
+        )
     try:
         yield
     finally:

@@ -23,10 +23,6 @@ _ANSWERS: Final[dict[Any, int]] = {Program: 0, Do: 0, Generator: 2, Awaitable: 0
 def arguments_of(cls: type[Any], generic: type[Any]) -> tuple[Any, ...] | None:
     """Find what a class puts in the place of the type variables of a generic base class.
 
-    Args:
-        cls: Any class.
-        generic: The base class, such as `Message`.
-
     Returns:
         The arguments, with those of generic classes between the two filled in; None if there
         are none.
@@ -49,11 +45,7 @@ def substitute(annotation: Any, values: dict[Any, Any]) -> Any:
     """Fill in the type variables of an annotation.
 
     Args:
-        annotation: Any annotation.
         values: What each type variable stands for; one that is missing stays.
-
-    Returns:
-        The annotation without these variables.
     """
     if isinstance(annotation, typing.TypeVar):
         return values.get(annotation, annotation)
@@ -74,9 +66,6 @@ def unaliased(annotation: Any) -> Any:
 
 def answer_of(annotation: Any) -> Any:
     """Return the type of a function's final result, from its return annotation.
-
-    Args:
-        annotation: What the function returns, such as `Program[int]` or `Awaitable[int]`.
 
     Returns:
         The result type of the program or awaitable, or `Any` if it is unknown; for other types the
@@ -102,10 +91,6 @@ def union(kinds: tuple[Any, ...]) -> Any:
 
 def fits(given: Any, wanted: Any) -> bool:
     """Return whether a value of one type may stand where another is wanted.
-
-    Args:
-        given: The value's type.
-        wanted: The other type.
 
     Returns:
         False only where it certainly may not.
@@ -166,14 +151,7 @@ def _is_unknown(kind: Any) -> bool:
 
 
 def module_of(cls: type[Any]) -> str:
-    """Return the module by which other processes import a class, also one of the running script.
-
-    Args:
-        cls: The class.
-
-    Returns:
-        The name: `shop` for a class of `python shop.py` or `python -m shop`.
-    """
+    """Return the module by which other processes import a class, also one of the running script."""
     if cls.__module__ != "__main__":
         return cls.__module__
     main = sys.modules["__main__"]

@@ -69,7 +69,6 @@ class MessageEvent(SystemEvent):
     __slots__ = ("envelope", "message")
 
     def __init__(self, envelope: Envelope, message: Any, at: float) -> None:
-        """Keep all three."""
         self.envelope: Envelope = envelope
         self.message: Any = message
         self.at: float = at
@@ -130,7 +129,6 @@ class Replied(MessageEvent):
     __slots__ = ("reply",)
 
     def __init__(self, envelope: Envelope, message: Any, at: float, reply: Any) -> None:
-        """Keep all."""
         self.envelope: Envelope = envelope
         self.message: Any = message
         self.at: float = at
@@ -148,7 +146,6 @@ class HandlerRaised(MessageEvent):
     __slots__ = ("error",)
 
     def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
-        """Keep all."""
         self.envelope: Envelope = envelope
         self.message: Any = message
         self.at: float = at
@@ -166,7 +163,6 @@ class Dropped(MessageEvent):
     __slots__ = ("error",)
 
     def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
-        """Keep all."""
         self.envelope: Envelope = envelope
         self.message: Any = message
         self.at: float = at
@@ -179,7 +175,6 @@ class ActorEvent(SystemEvent):
     __slots__ = ("_target",)
 
     def __init__(self, target: str, at: float) -> None:
-        """Keep both."""
         self._target = target
         self.at: float = at
 
@@ -208,7 +203,6 @@ class SpawnFailed(ActorEvent):
     __slots__ = ("error",)
 
     def __init__(self, target: str, at: float, error: BaseException) -> None:
-        """Keep all."""
         super().__init__(target, at)
         self.error: BaseException = error
 
@@ -224,7 +218,6 @@ class Restarted(ActorEvent):
     __slots__ = ("error",)
 
     def __init__(self, target: str, at: float, error: BaseException) -> None:
-        """Keep all."""
         super().__init__(target, at)
         self.error: BaseException = error
 
@@ -240,7 +233,6 @@ class Stopped(ActorEvent):
     __slots__ = ("reason",)
 
     def __init__(self, target: str, at: float, reason: str) -> None:
-        """Keep all."""
         super().__init__(target, at)
         self.reason: str = reason
 
@@ -257,7 +249,6 @@ class DeadLetter(ActorEvent):
     __slots__ = ("message", "reason")
 
     def __init__(self, target: str, at: float, message: Any, reason: str) -> None:
-        """Keep all."""
         super().__init__(target, at)
         self.message: Any = message
         self.reason: str = reason

@@ -117,16 +117,13 @@ def moa_layer(
         aggregator.
 
     Raises:
-        TypeError: If one of them is neither a class of agents nor a flow, or *timeout* is not a
-            number.
         ValueError: If there is no proposer, *min_success* is not between 1 and their number, or
             *timeout* is negative or not finite.
     """
     given = _several("moa_layer: proposers", proposers)
     members = [_flow_of("proposers", member) for member in given]
     if not members:
-        msg = "moa_layer: proposers must not be empty"
-        raise ValueError(msg)
+        raise ValueError("moa_layer: proposers must not be empty")
     count("moa_layer", "min_success", min_success, most=len(members))
     limit = seconds("moa_layer", "timeout", timeout)
     if limit is not None:
@@ -151,29 +148,19 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
         A flow that returns the result of the last layer.
 
     Raises:
-        TypeError: If one of them is not a flow.
         ValueError: If there is none.
     """
     given = _several("moa_tree: layers", layers)
     if not given:
-        msg = "moa_tree: layers must not be empty; write [moa_layer(...)]"
-        raise ValueError(msg)
+        raise ValueError("moa_tree: layers must not be empty; write [moa_layer(...)]")
     for layer in given:
         if not isinstance(layer, Flow):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"moa_tree: layers must be results of moa_layer, got {quoted(layer)}"
-            raise TypeError(msg)
+            raise TypeError(f"moa_tree: layers must be results of moa_layer, got {quoted(layer)}")
     return reduce(lambda above, layer: above.flat_map(layer), given).map(result)
 
 
 def directed(given: Any) -> Any:
-    """Convert the output of the previous layer to the input of the proposers.
-
-    Args:
-        given: A `LayerOutput`, or the input of the first layer.
-
-    Returns:
-        The input alone, or with its directive.
-    """
+    """Convert the output of the previous layer to the input of the proposers."""
     if not _is_output(given):
         return given
     if given.directive is None:
@@ -184,9 +171,6 @@ def directed(given: Any) -> Any:
 def output(answer: Any) -> LayerOutput[Any]:
     """Convert the result of an aggregator to a layer's output.
 
-    Args:
-        answer: The output, or any other result.
-
     Returns:
         The output; without a directive if the aggregator gave none.
     """
@@ -194,21 +178,13 @@ def output(answer: Any) -> LayerOutput[Any]:
 
 
 def result(answer: Any) -> Any:
-    """Return the result of the last layer.
-
-    Args:
-        answer: The output of the last layer, or the result itself.
-
-    Returns:
-        The result.
-    """
+    """Return the result of the last layer."""
     return answer.result if _is_output(answer) else answer
 
 
 def _several(what: str, given: Iterable[T]) -> list[T]:
     if isinstance(given, type) or not isinstance(given, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"{what} must be a list, got {quoted(given)}; write [...] around it"
-        raise TypeError(msg)
+        raise TypeError(f"{what} must be a list, got {quoted(given)}; write [...] around it")
     return list(given)
 
 
@@ -220,8 +196,9 @@ def _flow_of(argument: str, member: Member) -> Flow[Any, Any]:
     if is_flow(member):
         return member
     if not callable(member):
-        msg = f"moa_layer: {argument} must be an agent class or a flow, got {quoted(member)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"moa_layer: {argument} must be an agent class or a flow, got {quoted(member)}"
+        )
     found: Flow[Any, Any] = agent(member)
     return found
 
@@ -241,10 +218,9 @@ class MoASystem:
         """
         given: Any = agent_system
         if given is not None and not isinstance(given, AgentSystem):
-            msg = (
+            raise TypeError(
                 f"MoASystem: agent_system must be an AgentSystem, got {quoted(given)}; leave it out"
             )
-            raise TypeError(msg)
         self.agent_system: AgentSystem = AgentSystem() if agent_system is None else agent_system
 
     async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - the word of agents

@@ -167,9 +167,6 @@ class ActorContext(Orchestration, Scheduling, Protocol):
 
         Args:
             ref: The other actor. If it is not watched, the call has no effect.
-
-        Raises:
-            TypeError: If *ref* is not an `ActorRef`.
         """
         ...
 
@@ -266,11 +263,10 @@ class Actor(Generic[M_contra]):
         except AttributeError:
             if hasattr(self, "_cell"):
                 raise
-            msg = (
+            raise RuntimeError(
                 f"{type(self).__name__} has no context yet: the actor is not spawned, or __init__ "
                 "is still running; use the context in on_started"
-            )
-            raise RuntimeError(msg) from None
+            ) from None
 
     # ------------------------------------------------------------ what an actor does
 
@@ -527,8 +523,9 @@ class Actor(Generic[M_contra]):
             state: A copy of the state, which the actor may change.
         """
         del state
-        msg = f"{type(self).__name__} has no load_state; define both save_state and load_state"
-        raise NotImplementedError(msg)
+        raise NotImplementedError(
+            f"{type(self).__name__} has no load_state; define both save_state and load_state"
+        )
 
 
 Actor.__effactor_behavior__ = behavior_of(Actor)

@@ -22,14 +22,7 @@ if TYPE_CHECKING:
 
 
 def signature(function: Any) -> inspect.Signature:
-    """Return the signature of a function, whose annotations may not be evaluable yet.
-
-    Args:
-        function: A handler.
-
-    Returns:
-        Its signature.
-    """
+    """Return the signature of a function, whose annotations may not be evaluable yet."""
     if sys.version_info >= (3, 14):
         import annotationlib
 
@@ -43,9 +36,7 @@ def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
     """Evaluate an annotation that may be text.
 
     Args:
-        owner: The class it stands in.
         function: The method it belongs to; None if it belongs to the class.
-        annotation: The annotation.
 
     Returns:
         What it means.
@@ -84,15 +75,11 @@ def message_types(where: str, annotation: Any) -> Iterator[type[Any]]:
     """Yield the classes of messages in an annotation.
 
     Args:
-        where: Whose annotation it is, for the error.
         annotation: A class, a union of classes, a generic alias, a type alias, a
             new type or a type variable.
 
     Yields:
         Classes; of a generic message its class, of a type variable its bound.
-
-    Raises:
-        TypeError: If it is something else.
     """
     for message_type, _ in with_priorities(where, annotation):
         yield message_type
@@ -104,15 +91,10 @@ def with_priorities(
     """Yield the classes of messages in an annotation, each with the priority it states.
 
     Args:
-        where: Whose annotation it is, for the error.
-        annotation: As for `message_types`.
         priority: What is stated around it; `Annotated[..., Priority(n)]` inside wins.
 
     Yields:
         Pairs of a class and its priority, None if there is none.
-
-    Raises:
-        TypeError: If it is not an annotation of messages.
     """
     annotation = unaliased(annotation)
     origin: Any = typing.get_origin(annotation)
@@ -142,7 +124,6 @@ def with_priorities(
     elif hasattr(annotation, "__supertype__"):
         members = (annotation.__supertype__,)
     else:
-        msg = f"{where}: {quoted(annotation)} is not a message class"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: {quoted(annotation)} is not a message class")
     for member in members:
         yield from with_priorities(where, member, priority)

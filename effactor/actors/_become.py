@@ -27,19 +27,15 @@ Taken = tuple[tuple[type[Any], int | None], ...]
 def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
     """Check the handlers given to `become`.
 
-    Args:
-        handlers: What `become` was given.
-
     Raises:
         TypeError: If there are no handlers, one is not a function of a message or returns another
             type than its message declares, or two handle the same type.
     """
     if not handlers:
-        msg = (
+        raise TypeError(
             "become: needs at least one handler, such as self.locked; unbecome() goes back to "
             "the handlers of the class"
         )
-        raise TypeError(msg)
     takers: dict[type[Any], list[str]] = {}
     for handler in handlers:
         name, guarded = _name(handler), _guard(handler) is not None
@@ -49,22 +45,17 @@ def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
                 others.append(name)
             if len(others) > 1:
                 which = "all other messages" if message_type is object else message_type.__name__
-                msg = f"become: {others[0]} and {name} both handle {which}; leave one out"
-                raise TypeError(msg)
+                raise TypeError(
+                    f"become: {others[0]} and {name} both handle {which}; leave one out"
+                )
 
 
 def taken(handler: Callable[[Any], Any]) -> Taken:
     """Return the types of messages that a handler takes, each with its priority or None.
 
-    Args:
-        handler: A function of one message, usually a bound method.
-
     Returns:
         What `@handler` notes if it is marked, else what its annotation says; `object`,
         which is every message, if there is none.
-
-    Raises:
-        TypeError: If it is not a function of one message, or its annotation says nothing.
     """
     source: Any = _source(handler)
     noted: Taken | None = getattr(source, _TAKES, None)
@@ -79,12 +70,10 @@ def taken(handler: Callable[[Any], Any]) -> Taken:
 
 def _taken(handler: Any, source: Any) -> Taken:
     if not callable(handler):
-        msg = f"become: expected a handler such as self.locked, got {quoted(handler)}"
-        raise TypeError(msg)
+        raise TypeError(f"become: expected a handler such as self.locked, got {quoted(handler)}")
     name, owner = _name(handler), _owner(handler)
     if isinstance(handler, type):
-        msg = f"become: expected a handler such as self.locked, got the class {name}"
-        raise TypeError(msg)
+        raise TypeError(f"become: expected a handler such as self.locked, got the class {name}")
     refuse_generator(name, source)
     if marked(source) is not None:
         found = completed(owner, source.__name__, source).messages
@@ -92,14 +81,14 @@ def _taken(handler: Any, source: Any) -> Taken:
         try:
             parameters = list(signature(handler).parameters.values())
         except ValueError:  # some builtins have none
-            msg = f"become: {name} has no readable signature; write lambda message: {name}(...)"
-            raise TypeError(msg) from None
+            raise TypeError(
+                f"become: {name} has no readable signature; write lambda message: {name}(...)"
+            ) from None
         kinds = {inspect.Parameter.KEYWORD_ONLY, inspect.Parameter.VAR_KEYWORD}
         message = next((p for p in parameters if p.kind not in kinds), None)
         if message is None:
             short = names_of((handler,))[0]
-            msg = f"become: {name} takes no message; write def {short}(self, message: M)"
-            raise TypeError(msg)
+            raise TypeError(f"become: {name} takes no message; write def {short}(self, message: M)")
         refuse_more(f"become: {name}", parameters, message)
         if message.annotation is message.empty:
             found = ((object, None),)
@@ -112,11 +101,6 @@ def _taken(handler: Any, source: Any) -> Taken:
 
 def becoming(own: Behavior, actor: Any, handlers: tuple[Callable[[Any], Any], ...]) -> Behavior:
     """Make the behaviour of an actor that takes on *handlers*.
-
-    Args:
-        own: The behaviour of its class.
-        actor: The actor.
-        handlers: Checked handlers.
 
     Returns:
         The behaviour; one for all actors of the class if the handlers are its methods.
@@ -196,12 +180,5 @@ def _name(handler: Any) -> str:
 
 
 def names_of(handlers: tuple[Callable[[Any], Any], ...]) -> tuple[str, ...]:
-    """Return the handlers' names, for errors and logs.
-
-    Args:
-        handlers: What `become` was given.
-
-    Returns:
-        `locked` for a method `self.locked`.
-    """
+    """Return the handlers' names, for errors and logs."""
     return tuple(_name(handler).rpartition(".")[2] for handler in handlers)

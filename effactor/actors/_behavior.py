@@ -52,11 +52,7 @@ class Rule:
         """Make the rule of a method.
 
         Args:
-            function: The method.
             when: Its guard, or None.
-
-        Returns:
-            Its rule.
         """
         return cls(function, when, inspect.isasyncgenfunction(function))
 
@@ -169,11 +165,7 @@ class Behavior:
         """Make a behaviour with other handlers, and all else the same.
 
         Args:
-            rules: The handlers.
             priorities: The priorities that they state; those of this one hold too.
-
-        Returns:
-            A behaviour without a catch-all.
         """
         other = copy.copy(self)
         other.becomings = {}
@@ -190,12 +182,6 @@ class Behavior:
 
         Handlers with guards are followed by those of the type's base classes, up to the
         first without a guard, and in the end by the catch-all.
-
-        Args:
-            message_type: The exact type of a message.
-
-        Returns:
-            Whether `every` now has it.
         """
         chain: list[Rule] = []
         for base in message_type.__mro__:
@@ -220,9 +206,6 @@ class Behavior:
 
     def priority_of(self, message_type: type[Any]) -> int:
         """Return the priority of a message, for mailboxes that are ordered by it.
-
-        Args:
-            message_type: Its exact type.
 
         Returns:
             What a handler or `Actor[...]` states for the type, else for the nearest of its
@@ -267,11 +250,10 @@ def _holds(answer: Any, when: Callable[..., Any]) -> bool:
         answer.close()  # closed, because it is never awaited
     if isinstance(answer, Program | Awaitable):
         name = getattr(when, "__qualname__", None) or quoted(when)
-        msg = (
+        raise TypeError(
             f"@handler: the guard {name} must be a plain function that returns True or False, "
             f"returned {quoted(answer)}; ask and await in the handler"
         )
-        raise TypeError(msg)
     return bool(answer)
 
 

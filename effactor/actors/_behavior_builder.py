@@ -29,12 +29,6 @@ _BEHAVIOR = "__effactor_behavior__"
 def behavior_of(cls: type[Any]) -> Behavior:
     """Build the dispatch table of a class of actors, checking its handlers.
 
-    Args:
-        cls: The class.
-
-    Returns:
-        Its behaviour.
-
     Raises:
         TypeError: If a handler has no annotation or cannot be called with a
             message, two handlers without guards of the class take the same message
@@ -76,10 +70,6 @@ def in_order(own: Iterable[Rule], others: tuple[Rule, ...]) -> tuple[Rule, ...]:
 
     Args:
         own: Those of one class; at most one has no guard.
-        others: Those of its bases, in order.
-
-    Returns:
-        The guarded ones, then the one without a guard, or else the others.
     """
     guarded = tuple(rule for rule in own if rule.when is not None)
     return guarded + (tuple(rule for rule in own if rule.when is None) or others)
@@ -97,19 +87,17 @@ def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, Mark]]:
             others = found.setdefault(message_type, {})
             for other, its in others.items():
                 if mark.when is None and its.when is None:
-                    msg = (
+                    raise TypeError(
                         f"{cls.__qualname__}: {other} and {name} both handle "
                         f"{message_type.__name__}; a second handler for a message type needs a "
                         "guard, @handler(when=...)"
                     )
-                    raise TypeError(msg)
                 stated = dict(its.messages)[message_type]
                 if None not in {priority, stated} and priority != stated:
-                    msg = (
+                    raise TypeError(
                         f"{cls.__qualname__}: {other} and {name} state the priorities {stated} "
                         f"and {priority} of {message_type.__name__}; a type has one priority"
                     )
-                    raise TypeError(msg)
             others[name] = mark
     return found
 
@@ -118,13 +106,11 @@ def _check_method(cls: type[Any], name: str, function: Any) -> None:
     """Check that a handler can be called with a message."""
     where = f"{cls.__qualname__}.{name}"
     if isinstance(function, staticmethod | classmethod):
-        msg = f"@handler: {where} must be an ordinary method, def {name}(self, message)"
-        raise TypeError(msg)
+        raise TypeError(f"@handler: {where} must be an ordinary method, def {name}(self, message)")
     refuse_generator(where, function)
     parameter = message_parameter(function)
     if parameter is None:
-        msg = f"@handler: {where} takes no message; write def {name}(self, message: M)"
-        raise TypeError(msg)
+        raise TypeError(f"@handler: {where} takes no message; write def {name}(self, message: M)")
     parameters = list(signature(function).parameters.values())
     refuse_more(f"@handler: {where}", parameters[1:], parameter)
 
@@ -132,16 +118,7 @@ def _check_method(cls: type[Any], name: str, function: Any) -> None:
 def refuse_more(
     where: str, parameters: list[inspect.Parameter], message: inspect.Parameter
 ) -> None:
-    """Check that a handler requires no other arguments than the message.
-
-    Args:
-        where: Its name, with what is done to it.
-        parameters: Its parameters, without `self`.
-        message: The one that takes the message.
-
-    Raises:
-        TypeError: If another one has no default.
-    """
+    """Check that a handler requires no other arguments than the message."""
     more = [
         p.name
         for p in parameters
@@ -150,11 +127,10 @@ def refuse_more(
         and p.name != message.name
     ]
     if more:
-        msg = (
+        raise TypeError(
             f"{where}: a handler gets only the message, but this one also requires "
             f"{', '.join(more)}; add a default, or a field of the message"
         )
-        raise TypeError(msg)
 
 
 def _message_annotation(cls: type[Any]) -> Any:
@@ -171,11 +147,10 @@ def _message_annotation(cls: type[Any]) -> Any:
         try:
             return evaluate(cls, None, given[0])
         except NameError as error:
-            msg = (
+            raise TypeError(
                 f"{cls.__qualname__}: cannot evaluate Actor[{text(given[0])}] ({error}); define "
                 "the messages before the actor, and import them at run time"
-            )
-            raise TypeError(msg) from None
+            ) from None
     for base in cls.__mro__[1:]:
         behavior: Behavior | None = base.__dict__.get(_BEHAVIOR)
         if behavior is not None:
@@ -203,21 +178,19 @@ def _check_declared(cls: type[Any], rules: Rules, behavior: Behavior) -> None:
             continue  # the runtime sends it to watchers, so actors need not declare it
         if not any(_related(message_type, message) for message in messages):
             name = getattr(its[0].function, "__name__", None) or quoted(its[0].function)
-            msg = (
+            raise TypeError(
                 f"{cls.__qualname__}.{name} handles {message_type.__name__}, which Actor[{names}] "
                 f"does not declare; write Actor[{names} | {message_type.__name__}]"
             )
-            raise TypeError(msg)
     if behavior.catch_all is not None:
         return
     for message in messages:
         # A declared base class is covered by handlers of its subclasses.
         if not any(_related(message, message_type) for message_type in rules):
-            msg = (
+            raise TypeError(
                 f"{cls.__qualname__} declares {message.__name__} but has no handler for it; "
                 f"add one, or an on_receive"
             )
-            raise TypeError(msg)
 
 
 def _related(one: type[Any], other: type[Any]) -> bool:

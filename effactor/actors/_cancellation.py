@@ -33,8 +33,9 @@ class CancellationToken:
     def __init__(self, parent: CancellationToken | None = None) -> None:
         """Create a token. If the parent is cancelled, the new token is cancelled, too."""
         if parent is not None and not isinstance(parent, CancellationToken):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"CancellationToken: parent must be a CancellationToken, got {quoted(parent)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"CancellationToken: parent must be a CancellationToken, got {quoted(parent)}"
+            )
         # Ordered, because taking the first of a dict is slow where many have been taken.
         self._callbacks: OrderedDict[object, Callable[[], object]] = OrderedDict()
         self._cancelled: bool = False
@@ -76,11 +77,9 @@ class CancellationToken:
 
         Raises:
             ExceptionGroup: The exceptions of the callbacks.
-            TypeError: If *reason* is not a string.
         """
         if not isinstance(reason, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"cancel: reason must be a string, got {quoted(reason)}"
-            raise TypeError(msg)
+            raise TypeError(f"cancel: reason must be a string, got {quoted(reason)}")
         if self.cancelled:
             return False
         self._cancelled, self._reason = True, reason
@@ -98,8 +97,7 @@ class CancellationToken:
             except Exception as error:
                 errors.append(error)
         if errors:
-            msg = "callbacks of a CancellationToken raised"
-            raise ExceptionGroup(msg, errors)
+            raise ExceptionGroup("callbacks of a CancellationToken raised", errors)
 
     def on_cancel(self, callback: Callable[[], object]) -> Callable[[], None]:
         """Call *callback* when the token is cancelled, or at once if it already is.
@@ -109,19 +107,14 @@ class CancellationToken:
 
         Returns:
             A function that removes the callback.
-
-        Raises:
-            TypeError: If *callback* cannot be called.
         """
         if not callable(callback):
-            msg = f"on_cancel: callback must be a function, got {quoted(callback)}"
-            raise TypeError(msg)
+            raise TypeError(f"on_cancel: callback must be a function, got {quoted(callback)}")
         if iscoroutinefunction(callback):
-            msg = (
+            raise TypeError(
                 "on_cancel: callback must be a plain function, got the coroutine function "
                 f"{quoted(callback)}; write a `def`, which may start a task"
             )
-            raise TypeError(msg)
         key = object()
         if self.cancelled:
             callback()
@@ -154,8 +147,9 @@ class CancellationToken:
 
     @override
     def __reduce__(self) -> Never:
-        msg = f"{self!r} cannot be pickled: it belongs to this process; send a message to cancel"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{self!r} cannot be pickled: it belongs to this process; send a message to cancel"
+        )
 
 
 def _nothing() -> None:

@@ -13,35 +13,27 @@ def overlap(where: str, reentrant: Any, concurrency: Any) -> float | None:
     """Check the options `reentrant` and `concurrency`.
 
     Args:
-        where: What declared it, for errors.
         reentrant: Whether any number may overlap; None if nothing was said.
         concurrency: How many may; None if nothing was said.
 
     Returns:
         How many: `math.inf` for any number, None if nothing was said.
-
-    Raises:
-        TypeError: If one of them is of another kind.
-        ValueError: If *concurrency* is below 1, or the two contradict each other.
     """
     if reentrant is not None and not isinstance(reentrant, bool):
-        msg = f"{where}: reentrant must be True or False, got {quoted(reentrant)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: reentrant must be True or False, got {quoted(reentrant)}")
     if concurrency is None:
         if reentrant is None:
             return None
         return math.inf if reentrant else 1
     most = count(where, "concurrency", concurrency)
     if reentrant:
-        msg = (
+        raise ValueError(
             f"{where}: reentrant=True sets no limit, which contradicts "
             f"concurrency={quoted(concurrency)}; leave one of them out"
         )
-        raise ValueError(msg)
     if reentrant is False and most != 1:
-        msg = (
+        raise ValueError(
             f"{where}: reentrant=False allows one handler at a time, which contradicts "
             f"concurrency={quoted(concurrency)}; leave one of them out"
         )
-        raise ValueError(msg)
     return most

@@ -118,11 +118,9 @@ class SendOptions:
         for name in ("id", "correlation_id"):
             value = getattr(self, name)
             if value is not None and not isinstance(value, str):
-                msg = f"SendOptions: {name} must be a string, got {quoted(value)}"
-                raise TypeError(msg)
+                raise TypeError(f"SendOptions: {name} must be a string, got {quoted(value)}")
             if value == "":
-                msg = f"SendOptions: {name} must not be empty; use None to generate one"
-                raise ValueError(msg)
+                raise ValueError(f"SendOptions: {name} must not be empty; use None to generate one")
         # A copy: what the sender changes later does not change the message.
         object.__setattr__(self, "headers", _named(self.headers))
         if self.priority is not None:
@@ -130,10 +128,9 @@ class SendOptions:
         token: Any = self.cancellation
         if token is not None and (isinstance(token, type) or not hasattr(token, "on_cancel")):
             hint = f"; write {token.__name__}()" if isinstance(token, type) else ""
-            msg = (
+            raise TypeError(
                 f"SendOptions: cancellation must be a CancellationToken, got {quoted(token)}{hint}"
             )
-            raise TypeError(msg)
         seconds("SendOptions", "time_to_live", self.time_to_live)
 
     @override
@@ -148,5 +145,6 @@ def _named(headers: Any) -> dict[str, Any]:
         copied: dict[Any, Any] = {**headers}
         if all(isinstance(name, str) for name in copied):
             return copied
-    msg = f"SendOptions: headers must be a mapping from names to values, got {quoted(headers)}"
-    raise TypeError(msg)
+    raise TypeError(
+        f"SendOptions: headers must be a mapping from names to values, got {quoted(headers)}"
+    )

@@ -20,9 +20,6 @@ _NAMES = frozenset({"context", "message"})
 def reads_envelopes(cls: type[Any]) -> bool:
     """Return whether handlers of a class of actors may read `self.context.message`.
 
-    Args:
-        cls: The class.
-
     Returns:
         What its attribute `envelopes` says, if it has one; else whether one of its methods
         uses both names. A class that uses them for something else is only slower.

@@ -161,8 +161,9 @@ def handler(
     if priority is not None:
         check_priority("@handler", "priority", priority)
     if topic is not None and not hasattr(topic, "partitions"):
-        msg = f"@handler: topic must be a Topic such as topic(name, type), got {quoted(topic)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"@handler: topic must be a Topic such as topic(name, type), got {quoted(topic)}"
+        )
     if target is _ABSENT or isinstance(target, type):
         named = None if target is _ABSENT else target
 
@@ -177,8 +178,7 @@ def handler(
     hint = ""
     if origin is not None:
         hint = "; for a union write @handler without arguments and annotate the message"
-    msg = f"@handler: expected a method or a message class, got {quoted(target)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"@handler: expected a method or a message class, got {quoted(target)}{hint}")
 
 
 def _mark(function: Any, mark: Mark) -> None:
@@ -188,19 +188,19 @@ def _mark(function: Any, mark: Mark) -> None:
 
 def _check_guard(when: Any) -> None:
     if not callable(when):
-        msg = f"@handler: when must be a function of the actor and the message, got {quoted(when)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"@handler: when must be a function of the actor and the message, got {quoted(when)}"
+        )
     name = getattr(when, "__qualname__", None) or quoted(when)
     if (
         inspect.iscoroutinefunction(when)
         or inspect.isasyncgenfunction(when)
         or inspect.isgeneratorfunction(when)
     ):
-        msg = (
+        raise TypeError(
             f"@handler: the guard {name} must be a plain function that returns True or False; "
             "ask and await in the handler"
         )
-        raise TypeError(msg)
     try:
         parameters = signature(when)
     except (TypeError, ValueError):  # some builtins have none
@@ -208,26 +208,16 @@ def _check_guard(when: Any) -> None:
     try:
         parameters.bind(None, None)
     except TypeError:
-        msg = (
+        raise TypeError(
             f"@handler: the guard {name} must take the actor and the message, as in "
             f"when=lambda self, message: message.amount > 100"
-        )
-        raise TypeError(msg) from None
+        ) from None
 
 
 def refuse_generator(where: str, function: Any) -> None:
-    """Reject a generator function that is not a do-block.
-
-    Args:
-        where: Its name.
-        function: The handler.
-
-    Raises:
-        TypeError: If it is one; an async generator function is not.
-    """
+    """Reject a generator function that is not a do-block."""
     if inspect.isgeneratorfunction(function):
-        msg = f"@handler: {where} is a generator function; put @program below @handler"
-        raise TypeError(msg)
+        raise TypeError(f"@handler: {where} is a generator function; put @program below @handler")
 
 
 def marked(function: Any) -> Mark | None:
@@ -240,14 +230,6 @@ def marked(function: Any) -> Mark | None:
 
 def completed(cls: type[Any], name: str, function: Any) -> Mark:
     """Return the mark of a handler, with its messages read from the annotation.
-
-    Args:
-        cls: The class it is defined in.
-        name: Its name.
-        function: The handler.
-
-    Returns:
-        Its mark, complete.
 
     Raises:
         TypeError: If the annotation does not say which messages it handles, or its
@@ -278,21 +260,19 @@ def _messages(
         found = {mark.named: stated.get(mark.named)}
     for message_type, priority in found.items():
         if mark.priority is not None and priority not in {None, mark.priority}:
-            msg = (
+            raise TypeError(
                 f"@handler: {where} states the priority of {message_type.__name__} twice, "
                 f"{mark.priority} and {priority}; leave one of them out"
             )
-            raise TypeError(msg)
         if mark.priority is not None:
             found[message_type] = mark.priority
     if mark.topic is not None:
         left = [each for each in mark.topic.classes if not issubclass(each, tuple(found))]
         if left:
-            msg = (
+            raise TypeError(
                 f"@handler: {where} does not handle {left[0].__name__}, which is a message of the "
                 f"topic {mark.topic.name!r}; it must take all of the topic's messages"
             )
-            raise TypeError(msg)
     return dict.fromkeys(found.items())
 
 
@@ -321,34 +301,23 @@ def annotated_types(
 ) -> tuple[tuple[type[Any], int | None], ...]:
     """Return the types of messages in the annotation of a parameter, with their priorities.
 
-    Args:
-        where: The function's name, for errors.
-        cls: The class it is defined in.
-        function: The function.
-        parameter: Its parameter for the message.
-
     Returns:
         Pairs of a type and its priority, which may be None.
-
-    Raises:
-        TypeError: If there is not an annotation, or one that names no messages.
     """
     if parameter is None or parameter.annotation is parameter.empty:
         of = f"{parameter.name!r}" if parameter is not None else "the message"
-        msg = (
+        raise TypeError(
             f"@handler: {where} does not say which message it handles; annotate "
             f"{of}, or write @handler(MessageType)"
         )
-        raise TypeError(msg)
     try:
         annotation = evaluate(cls, function, parameter.annotation)
     except NameError as error:
-        msg = (
+        raise TypeError(
             f"@handler: {where}: cannot evaluate the annotation {text(parameter.annotation)} "
             f"({error}); import the name at run time, not only under TYPE_CHECKING, or write "
             "@handler(MessageType)"
-        )
-        raise TypeError(msg) from None
+        ) from None
     return tuple(with_priorities(where, annotation))
 
 

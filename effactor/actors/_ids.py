@@ -36,7 +36,6 @@ class VirtualId(NamedTuple):
             Its name.
 
         Raises:
-            TypeError: If *actor* is not an actor class, or *id* is not a string.
             ValueError: If *id* is empty.
         """
         return name_of("VirtualId.of", actor, id)
@@ -56,8 +55,9 @@ class VirtualId(NamedTuple):
         """
         kind, slash, name = path.removeprefix(_ROOT).partition("/")
         if not (path.startswith(_ROOT) and kind and slash and name) or "/" in name:
-            msg = f"VirtualId.at: path must look like /virtual/<class>/<id>, got {quoted(path)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"VirtualId.at: path must look like /virtual/<class>/<id>, got {quoted(path)}"
+            )
         return cls(kind, name.replace("%2F", "/").replace("%25", "%"))
 
     @classmethod
@@ -93,20 +93,7 @@ class VirtualId(NamedTuple):
 
 
 def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
-    """Check a class and an id, and make their name.
-
-    Args:
-        where: The function that received them, for errors.
-        actor: What should be a class of actors.
-        id_: What should be an id.
-
-    Returns:
-        The name.
-
-    Raises:
-        TypeError: If *actor* is not a class of actors, or *id_* is not a string.
-        ValueError: If *id_* is empty.
-    """
+    """Check a class and an id, and make their name."""
     if not _is_class(actor):
         msg = (
             f"{where}: cls must be an actor class that can be imported by its name, got "
@@ -114,11 +101,9 @@ def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
         )
         raise TypeError(msg + _written(actor))
     if not isinstance(id_, str):
-        msg = f"{where}: id must be a string, got {quoted(id_)}; write str(...)"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: id must be a string, got {quoted(id_)}; write str(...)")
     if not id_:
-        msg = f"{where}: id must not be empty"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: id must not be empty")
     return VirtualId(f"{module_of(actor)}.{actor.__qualname__}", id_)
 
 

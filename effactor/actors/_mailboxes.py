@@ -154,30 +154,24 @@ def _check(mailbox: Any) -> None:
         count(where, "capacity", mailbox.capacity, hint="; use None for no limit")
     if mailbox.overflow not in get_args(Overflow):
         known = ", ".join(get_args(Overflow))
-        msg = f"{where}: overflow must be one of {known}, got {quoted(mailbox.overflow)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: overflow must be one of {known}, got {quoted(mailbox.overflow)}"
+        )
     if mailbox.order not in get_args(Order):
         known = ", ".join(get_args(Order))
-        msg = f"{where}: order must be one of {known}, got {quoted(mailbox.order)}"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: order must be one of {known}, got {quoted(mailbox.order)}")
     seconds(where, "time_to_live", mailbox.time_to_live)
 
 
 def _check_full(mailbox: Any, default: Overflow) -> None:
-    """Check that `overflow` is only set together with a capacity.
-
-    Args:
-        mailbox: The mailbox.
-        default: The default of `overflow`.
-    """
+    """Check that `overflow` is only set together with a capacity."""
     overflow = mailbox.overflow
     if mailbox.capacity is None and overflow != default:
         where = type(mailbox).__name__
-        msg = (
+        raise ValueError(
             f"{where}: overflow={overflow!r} needs a capacity, because a mailbox without capacity "
             f"is never full; write {where}(100, overflow={overflow!r})"
         )
-        raise ValueError(msg)
 
 
 @final
@@ -236,8 +230,9 @@ class FastMailbox(Mailbox):
             words = [repr(value) for value in values]
             words += [f"{name}={value!r}" for name, value in named.items()]
             wanted = ", ".join(words)
-            msg = f"FastMailbox: expected no options, got {wanted}; write MemoryMailbox({wanted})"
-            raise TypeError(msg)
+            raise TypeError(
+                f"FastMailbox: expected no options, got {wanted}; write MemoryMailbox({wanted})"
+            )
 
     @override
     def open(self) -> None:
@@ -268,18 +263,16 @@ class ThreadedMailbox(Mailbox):
         """Check the fields."""
         _check(self)
         if self.order != "fifo":
-            msg = (
+            raise ValueError(
                 f"ThreadedMailbox: order must be 'fifo', got {quoted(self.order)}; for another "
                 "order use tell_threadsafe and a MemoryMailbox"
             )
-            raise ValueError(msg)
         if self.overflow == "block":
-            msg = (
+            raise ValueError(
                 "ThreadedMailbox: overflow must not be 'block', which would hold up the thread; "
                 "use 'reject', 'drop_newest' or 'drop_oldest', or tell_threadsafe to an actor "
                 "with a MemoryMailbox"
             )
-            raise ValueError(msg)
         _check_full(self, "reject")
 
     @override
@@ -299,7 +292,6 @@ class FifoInbox(Inbox):
     __slots__ = ("_overflow", "capacity", "items")
 
     def __init__(self, capacity: int | None, overflow: Overflow) -> None:
-        """Create an empty object."""
         self.capacity: int | None = capacity
         self._overflow: Overflow = overflow
         # Its methods are atomic: threads may put while the actor takes.
@@ -351,7 +343,6 @@ class PriorityInbox(Inbox):
     __slots__ = ("_capacity", "_count", "_heap", "_overflow")
 
     def __init__(self, capacity: int | None, overflow: Overflow) -> None:
-        """Create an empty object."""
         self._capacity = capacity
         self._overflow: Overflow = overflow
         self._heap: list[tuple[int, int, Queued]] = []

@@ -105,14 +105,8 @@ class Declaration(typing.NamedTuple):
 def declared(message_type: type[Any]) -> Declaration:
     """Read the reply and the failures that a message class declares.
 
-    Args:
-        message_type: Any class.
-
     Returns:
         Its declaration; for a class that is no `Message`, `Any` and no failures.
-
-    Raises:
-        TypeError: If a failure is written as text that names nothing.
     """
     found = arguments_of(message_type, Message)
     if found is None:
@@ -140,11 +134,10 @@ def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
     annotation = unaliased(_evaluated(cls, annotation))
     if isinstance(annotation, str | typing.ForwardRef):
         text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
-        msg = (
+        raise TypeError(
             f"{cls.__qualname__}: cannot evaluate the failure {quoted(text)} that it declares; "
             "define its class at module level, or before the message and without quotes"
         )
-        raise TypeError(msg)
     if annotation is None:
         return (type(None),)
     if annotation is Any:

@@ -64,21 +64,16 @@ class Middleware:
 
     @override
     def __init_subclass__(cls, **kwargs: Any) -> None:
-        """Check that the overridden methods are coroutine functions.
-
-        Raises:
-            TypeError: If a method is not a coroutine function.
-        """
+        """Check that the overridden methods are coroutine functions."""
         super().__init_subclass__(**kwargs)
         for name in ("on_receive", "on_started", "on_stopped", "on_restart"):
             hook = getattr(cls, name)
             # A decorator's function or object may return what can be awaited.
             if isinstance(hook, FunctionType) and not _may_be_awaited(hook):
-                msg = (
+                raise TypeError(
                     f"{cls.__qualname__}.{name} must be an `async def`, because it is awaited; "
                     f"write async def {name}(...)"
                 )
-                raise TypeError(msg)
 
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         """Process a message before its handler, and the reply after its handler.

@@ -118,7 +118,6 @@ class Orchestration(Protocol):
             if there is no reply, or `ActorNotFound` for an unknown path.
 
         Raises:
-            TypeError: If *target* is not a valid target.
             ValueError: If *name* is given, but *target* does not start a child.
         """
         ...
@@ -457,7 +456,6 @@ class Orchestration(Protocol):
             An async iterator, like that of `ref.ask_stream`.
 
         Raises:
-            TypeError: If *target* is not a valid target.
             ValueError: If *name* is given, but *target* does not start a child.
             ActorNotFound: If no actor has the path.
         """

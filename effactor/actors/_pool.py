@@ -28,7 +28,6 @@ class PoolFront(Actor[Any]):
     """
 
     def __init__(self, strategy: SupervisorStrategy | None) -> None:
-        """Store the strategy."""
         self.strategy: SupervisorStrategy = OneForOneStrategy() if strategy is None else strategy
 
     @override

@@ -27,16 +27,6 @@ class Priority:
 
 
 def check_priority(where: str, name: str, value: object) -> None:
-    """Check a priority.
-
-    Args:
-        where: Whose argument it is, for the error.
-        name: The argument's name.
-        value: The priority.
-
-    Raises:
-        TypeError: If it is none.
-    """
+    """Check a priority."""
     if isinstance(value, bool) or not isinstance(value, int):
-        msg = f"{where}: {name} must be an integer, got {quoted(value)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: {name} must be an integer, got {quoted(value)}")

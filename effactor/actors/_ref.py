@@ -204,10 +204,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             return cls(path, None, Unbound(path))
         well_formed = isinstance(path, str) and path.startswith("/")  # pyright: ignore[reportUnnecessaryIsInstance]
         if not well_formed or "" in path[1:].split("/"):
-            msg = (
+            raise ValueError(
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
-            raise ValueError(msg)
         return cls(path, None, Unbound(path))
 
     if not TYPE_CHECKING:
@@ -216,8 +215,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             # The binding's own method, and not one that calls it: an ask or a tell costs
             # so little that one call more would be a fifth of it. Kept from its first use on.
             if name not in _BOUND:
-                msg = f"{type(self).__name__!r} object has no attribute {name!r}"
-                raise AttributeError(msg, name=name, obj=self)
+                raise AttributeError(
+                    f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self
+                )
             found = getattr(self._binding, name)
             setattr(self, name, found)
             return found
@@ -586,9 +586,6 @@ def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
 def binding_of(ref: ActorRef[Any]) -> Binding:
     """Return what *ref* is bound to, for runtimes.
 
-    Args:
-        ref: Any ref.
-
     Returns:
         The binding; for a ref that is only an address, one whose methods raise.
     """
@@ -596,11 +593,7 @@ def binding_of(ref: ActorRef[Any]) -> Binding:
 
 
 def forget_methods(ref: ActorRef[Any]) -> None:
-    """Forget the methods that *ref* has cached, for a runtime that has changed them.
-
-    Args:
-        ref: Any ref.
-    """
+    """Forget the methods that *ref* has cached, for a runtime that has changed them."""
     for name in _BOUND:
         with suppress(AttributeError):
             delattr(ref, name)
@@ -612,7 +605,6 @@ class Unbound:
     __slots__ = ("path",)
 
     def __init__(self, path: str) -> None:
-        """Store the path for the error."""
         self.path: str = path
 
     def ask(

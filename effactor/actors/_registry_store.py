@@ -56,7 +56,6 @@ class MemoryRegistryStore(RegistryStore):
     """A store in memory, for registries in one process or simulation."""
 
     def __init__(self) -> None:
-        """Create an empty object."""
         self._keys: dict[str, None] = {}
 
     @override

@@ -22,25 +22,19 @@ class RemoteAddress(NamedTuple):
 
 
 def remote_address(path: str) -> RemoteAddress | None:
-    """Take the path of an actor apart; return None if it is in this process.
-
-    Raises:
-        ValueError: If it has credentials, or names no actor.
-    """
+    """Take the path of an actor apart; return None if it is in this process."""
     scheme, is_remote, rest = path.partition("://")
     if not is_remote:
         return None
     server, *segments = rest.split("/")
     port = server.rpartition("]")[2].partition(":")[2] or "0"
     if "@" in server or "password=" in rest or not port.isdigit():
-        msg = (
+        raise ValueError(
             "the address of an actor must not contain credentials, and its port must be a number: "
             "write redis://host/..., and give the credentials to the system's RedisBroker"
         )
-        raise ValueError(msg)
     if scheme != "redis" or len(segments) < 2 or not all(segments) or not server:  # noqa: PLR2004
         like = "'redis://host/shop/inventory'"
-        msg = f"the address of an actor must look like {like}, got {quoted(path)}"
-        raise ValueError(msg)
+        raise ValueError(f"the address of an actor must look like {like}, got {quoted(path)}")
     system, *actor = segments
     return RemoteAddress(server, system, f"/{'/'.join(actor)}")

@@ -17,15 +17,6 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
 
     What cannot be decided at run time (type variables, protocols, names imported under
     TYPE_CHECKING) is left to the type checkers.
-
-    Args:
-        owner: The class of the actor.
-        name: The handler's name.
-        function: The handler.
-        message_type: The message's class.
-
-    Raises:
-        TypeError: If the two differ for certain.
     """
     declaration = declared(message_type)
     annotation = signature(function).return_annotation
@@ -38,12 +29,11 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
     streams = inspect.isasyncgenfunction(function)
     reply = _streamed(evaluated) if streams else answer_of(evaluated)
     if reply is not Any and not fits(reply, declaration.reply):
-        msg = (
+        raise TypeError(
             f"{owner.__qualname__}.{name} replies {named(reply)}, but {message_type.__name__} "
             f"declares {named(declaration.reply)}; change the handler's return annotation, or "
             f"the message to Message[{named(reply)}]"
         )
-        raise TypeError(msg)
 
 
 def _streamed(annotation: Any) -> Any:

@@ -44,7 +44,6 @@ class Scheduling(Protocol):
             The timer.
 
         Raises:
-            TypeError: If *delay* is not a number, or *to* is not an `ActorRef`.
             ValueError: If *delay* is negative or not finite.
             ActorStopped: If this actor has stopped.
         """
@@ -67,7 +66,6 @@ class Scheduling(Protocol):
             The timer.
 
         Raises:
-            TypeError: If *interval* is not a number, or *to* is not an `ActorRef`.
             ValueError: If *interval* is too short or not finite.
             ActorStopped: If this actor has stopped.
         """

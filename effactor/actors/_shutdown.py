@@ -36,19 +36,18 @@ class When:
         """Check the fields.
 
         Raises:
-            TypeError: If *condition* cannot be called, or *poll* is not a number.
             ValueError: If *then* is not a shutdown mode, or *poll* is not greater than 0.
         """
         condition: Any = self.condition
         if not callable(condition):
-            msg = (
+            raise TypeError(
                 "When: condition must be a function without arguments, got "
                 f"{quoted(condition)}; write When(lambda: ...)"
             )
-            raise TypeError(msg)
         if self.then not in _MANNERS:
-            msg = f'When: then must be "now", "after_current" or "drain", got {quoted(self.then)}'
-            raise ValueError(msg)
+            raise ValueError(
+                f'When: then must be "now", "after_current" or "drain", got {quoted(self.then)}'
+            )
         number("When", "poll", self.poll, above=True)
 
 
@@ -57,18 +56,10 @@ ShutdownMode = ShutdownManner | When
 
 
 def check_shutdown_mode(mode: object) -> None:
-    """Check a shutdown mode.
-
-    Args:
-        mode: What was given to `shutdown`.
-
-    Raises:
-        ValueError: If it is none.
-    """
+    """Check a shutdown mode."""
     if mode not in _MANNERS and not isinstance(mode, When):
         hint = "; write When(condition)" if callable(mode) else ""
-        msg = (
+        raise ValueError(
             'shutdown: mode must be "drain", "after_current", "now" or a When(condition), '
             f"got {quoted(mode)}{hint}"
         )
-        raise ValueError(msg)

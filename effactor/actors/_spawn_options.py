@@ -31,14 +31,7 @@ class Props:
     concurrency: float | None = None
 
     def over(self, declared: Props) -> Props:
-        """Fill options that are not set.
-
-        Args:
-            declared: The options of the actor's class.
-
-        Returns:
-            The combined options.
-        """
+        """Fill options that are not set."""
         if declared is DEFAULT:
             return self
         return Props(
@@ -75,34 +68,20 @@ class SpawnOptions(TypedDict, total=False):
 
 
 def props(where: str, options: SpawnOptions) -> Props:
-    """Check the keywords of `spawn`.
-
-    Args:
-        where: The function that received them, for errors.
-        options: The keywords.
-
-    Returns:
-        The value.
-
-    Raises:
-        TypeError: If one of them is unknown, or of another kind.
-        ValueError: If *concurrency* is below 1, or contradicts *reentrant*.
-    """
+    """Check the keywords of `spawn`."""
     if not options:
         return DEFAULT
     unknown = [name for name in options if name not in SpawnOptions.__annotations__]
     if unknown:
         known = ", ".join(SpawnOptions.__annotations__)
-        msg = f"{where}: unknown option {quoted(unknown[0])}; the options are {known}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: unknown option {quoted(unknown[0])}; the options are {known}")
     mailbox: Any = options.get("mailbox")
     if mailbox is not None and not isinstance(mailbox, Mailbox):
         hint = f"; write {mailbox.__name__}()" if isinstance(mailbox, type) else ""
-        msg = (
+        raise TypeError(
             f"{where}: mailbox must be a Mailbox such as MemoryMailbox(100), got "
             f"{quoted(mailbox)}{hint}"
         )
-        raise TypeError(msg)
     made = Props(
         mailbox,
         _middlewares(where, options["middlewares"]) if "middlewares" in options else None,
@@ -114,24 +93,21 @@ def props(where: str, options: SpawnOptions) -> Props:
 
 def _middlewares(where: str, given: Any) -> tuple[Middleware, ...]:
     if isinstance(given, Middleware):
-        msg = (
+        raise TypeError(
             f"{where}: middlewares must be a list, got {quoted(given)}; write "
             f"[{type(given).__name__}()]"
         )
-        raise TypeError(msg)
     if isinstance(given, type) or not hasattr(given, "__iter__"):
         hint = f"; write [{given.__name__}()]" if isinstance(given, type) else ""
-        msg = f"{where}: middlewares must be a list, got {quoted(given)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: middlewares must be a list, got {quoted(given)}{hint}")
     found = tuple(given)
     for middleware in found:
         if not isinstance(middleware, Middleware):
             made = f"; write {middleware.__name__}()" if isinstance(middleware, type) else ""
-            msg = (
+            raise TypeError(
                 f"{where}: middlewares must be objects of Middleware, got "
                 f"{quoted(middleware)}{made}"
             )
-            raise TypeError(msg)
     return found
 
 
@@ -139,9 +115,8 @@ def _dispatcher(where: str, given: Any) -> str:
     if given is None:
         return ""
     if not isinstance(given, str) or not given:
-        msg = (
+        raise TypeError(
             f"{where}: dispatcher must be 'thread' or the name of one of the system's "
             f"dispatchers, got {quoted(given)}"
         )
-        raise TypeError(msg)
     return given

@@ -44,7 +44,6 @@ class AfterIdle:
         """Check the field.
 
         Raises:
-            TypeError: If `seconds` is not a number.
             ValueError: If `seconds` is not greater than 0, or not finite.
         """
         number("AfterIdle", "seconds", self.seconds, above=True)

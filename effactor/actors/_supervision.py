@@ -44,9 +44,6 @@ class Directive(Enum):
 def restart_or_escalate(error: BaseException) -> Directive:
     """The default decider: restart after each error except `MemoryError`.
 
-    Args:
-        error: The exception of the handler.
-
     Returns:
         `Directive.ESCALATE` for a `MemoryError`, because a restart does not help;
         `Directive.RESTART` for all other exceptions.
@@ -108,23 +105,20 @@ class SupervisorStrategy:
             # A copy: the caller's dict may change, a value must not.
             object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
         elif not callable(decider):
-            msg = (
+            raise TypeError(
                 f"{name}: decider must be a function of the exception, or a mapping such as "
                 f"{{OSError: Directive.STOP}}, got {quoted(decider)}"
             )
-            raise TypeError(msg)
         elif inspect.iscoroutinefunction(decider):
-            msg = (
+            raise TypeError(
                 f"{name}: decider must be a plain function that returns a Directive, got the "
                 f"coroutine function {quoted(decider)}"
             )
-            raise TypeError(msg)
         if self.backoff is not None and not isinstance(self.backoff, Schedule):  # pyright: ignore[reportUnnecessaryIsInstance]
             wrong = self.backoff
-            msg = (
+            raise TypeError(
                 f"{name}: backoff must be a Schedule such as exponential(0.1), got {quoted(wrong)}"
             )
-            raise TypeError(msg)
 
     def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
         """Return the children that restart or stop together with the failed child.
@@ -163,11 +157,10 @@ class SupervisorStrategy:
         if not isinstance(directive, Directive):
             if inspect.iscoroutine(directive):
                 directive.close()
-            msg = (
+            raise TypeError(
                 f"{type(self).__name__}: the decider must return a Directive such as "
                 f"Directive.RESTART, returned {quoted(directive)} for {quoted(error)}"
             )
-            raise TypeError(msg)
         return directive
 
 
@@ -217,42 +210,31 @@ class RestForOneStrategy(SupervisorStrategy):
 
 
 def a_strategy(where: str, value: Any) -> SupervisorStrategy:
-    """Return *value* if it is a strategy.
-
-    Args:
-        where: Who was given it, for the error.
-        value: What was given.
-
-    Returns:
-        The value.
-
-    Raises:
-        TypeError: If it is something else.
-    """
+    """Return *value* if it is a strategy."""
     if not isinstance(value, SupervisorStrategy):
         if inspect.iscoroutine(value):
             value.close()
         hint = f"; write {value.__name__}()" if isinstance(value, type) else ""
-        msg = f"{where} must be a strategy such as OneForOneStrategy(), got {quoted(value)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where} must be a strategy such as OneForOneStrategy(), got {quoted(value)}{hint}"
+        )
     return value
 
 
 def _checked(name: str, table: Table) -> dict[type[Any], Directive]:
     for cls, directive in cast("Mapping[Any, Any]", table).items():
         if not (isinstance(cls, type) and issubclass(cls, BaseException)):
-            msg = f"{name}: the keys of decider must be exception classes, got {quoted(cls)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{name}: the keys of decider must be exception classes, got {quoted(cls)}"
+            )
         if issubclass(cls, NEVER_ASKED):
-            msg = (
+            raise ValueError(  # noqa: TRY004 - the type is right, the value is not
                 f"{name}: decider must not have {cls.__name__}, because it ends the process "
                 "without supervision"
             )
-            raise ValueError(msg)  # noqa: TRY004 - the type is right, the value is not
         if not isinstance(directive, Directive):
-            msg = (
+            raise TypeError(
                 f"{name}: decider must map {cls.__name__} to a Directive such as "
                 f"Directive.RESTART, got {quoted(directive)}"
             )
-            raise TypeError(msg)
     return dict(table)

@@ -92,8 +92,9 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             A coroutine or a program that returns the output. Or an async generator of chunks; then
             the output is the list of chunks.
         """
-        msg = f"{type(self).__name__} has no method execute(self, input): define it to run tasks"
-        raise NotImplementedError(msg)
+        raise NotImplementedError(
+            f"{type(self).__name__} has no method execute(self, input): define it to run tasks"
+        )
 
     async def emit_progress(self, data: Any) -> None:
         """Send a progress event to the subscribers of the task.
@@ -192,11 +193,10 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             return await self.context.run_free(work)
         if isinstance(work, GeneratorType):
             work.close()
-            msg = (
+            raise TypeError(
                 f"{type(self).__name__}.execute is a generator: "
                 "write async def to yield chunks, or @program above it to yield from programs"
             )
-            raise TypeError(msg)
         return (await work) if isawaitable(work) else work
 
     @staticmethod
@@ -225,15 +225,12 @@ def check_agent(where: str, agent: Any) -> None:
     """Check that an actor class is an agent class.
 
     Args:
-        where: The name of the calling function, for the error.
         agent: The class; what another function will make is not known.
-
-    Raises:
-        TypeError: If it is another class.
     """
     if isinstance(agent, type) and not issubclass(agent, AgentActor):
-        msg = f"{where}: {agent.__name__} is not an agent: derive it from AgentActor[input, output]"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {agent.__name__} is not an agent: derive it from AgentActor[input, output]"
+        )
 
 
 async def _tell(kind: TaskEventType, data: Any) -> None:

@@ -71,22 +71,11 @@ class BadAnswer(Exception):
     """
 
     def __init__(self, reason: str, advice: str, status: int | None = None) -> None:
-        """Keep the facts."""
         super().__init__(reason, advice, status)
 
 
 async def parts_of(response: httpx.Response) -> AsyncIterator[str]:
-    """Read an answer.
-
-    Args:
-        response: The response, whose body has not been read.
-
-    Yields:
-        The parts of the text.
-
-    Raises:
-        BadAnswer: If it is a refusal, malformed, too long or not whole, or asks for a tool.
-    """
+    """Read an answer."""
     if response.status_code != _OK:
         raise await _refusal(response)
     if response.headers.get("content-encoding", "identity") != "identity":

@@ -33,38 +33,19 @@ class AgentCard:
         """Take any sequence of skills, but no text."""
         skills: Any = self.skills
         if isinstance(skills, str) or not all(isinstance(skill, str) for skill in skills):
-            msg = f"AgentCard: skills must be a tuple of strings, got {quoted(skills)}"
-            raise TypeError(msg)
+            raise TypeError(f"AgentCard: skills must be a tuple of strings, got {quoted(skills)}")
         object.__setattr__(self, "skills", tuple(skills))
 
 
 def check_card(agent: str, card: Any) -> None:
-    """Check the card of an agent.
-
-    Args:
-        agent: The name of the class that has it, for the error.
-        card: What the class says of itself.
-
-    Raises:
-        TypeError: If the check fails.
-    """
+    """Check the card of an agent."""
     if not isinstance(card, AgentCard):
         hint = f"; write card = AgentCard({quoted(card)})" if isinstance(card, str) else ""
-        msg = f"{agent}: card must be an AgentCard, got {quoted(card)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(f"{agent}: card must be an AgentCard, got {quoted(card)}{hint}")
 
 
 def completed(card: AgentCard, agent: type[Any], types: tuple[Any, Any]) -> AgentCard:
-    """Fill in what the class says.
-
-    Args:
-        card: What the agent says of itself.
-        agent: Its class.
-        types: The types of its tasks' input and output.
-
-    Returns:
-        The card, with a name and types.
-    """
+    """Fill in what the class says."""
     takes, answers = types
     return replace(
         card,
@@ -77,10 +58,6 @@ def completed(card: AgentCard, agent: type[Any], types: tuple[Any, Any]) -> Agen
 
 def types_of(agent: type[Any], base: type[Any]) -> tuple[Any, Any]:
     """Find the types of the input and the output of an agent.
-
-    Args:
-        agent: Its class.
-        base: `AgentActor`.
 
     Returns:
         Both; `Any` for what is not said, and for what is written as a text that names nothing.

@@ -60,15 +60,15 @@ class ChatCompletions:
         if key is None:
             return
         if not isinstance(key, str):
-            msg = f"ChatCompletions: api_key must be a string, got a {type(key).__name__}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"ChatCompletions: api_key must be a string, got a {type(key).__name__}"
+            )
         key = key.strip()  # one that was read from a file ends in a newline
         if not (key.isascii() and key.isprintable()):
-            msg = (
+            raise ValueError(
                 "ChatCompletions: api_key must have only printable ASCII characters; check that "
                 "the key was copied correctly"
             )
-            raise ValueError(msg)
         object.__setattr__(self, "api_key", key)
 
     async def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
@@ -150,19 +150,19 @@ def _endpoint(url: str) -> str:
         return f"{str(given.copy_with(userinfo=b'')).rstrip('/')}/chat/completions"
     # What comes before an @ may be a password, and what comes after a ? a key.
     shown = url.rpartition("@")[2].partition("?")[0]
-    msg = (
+    raise ValueError(
         f"ChatCompletions: url must begin with http:// or https://, got {shown!r}; "
         "write one such as 'http://localhost:11434/v1', without ? and #"
     )
-    raise ValueError(msg)
 
 
 def _httpx() -> Any:
     try:
         import httpx
     except ModuleNotFoundError:
-        msg = "ChatCompletions needs HTTPX: pip install 'effactor[http]'"
-        raise ModuleNotFoundError(msg, name="httpx") from None
+        raise ModuleNotFoundError(
+            "ChatCompletions needs HTTPX: pip install 'effactor[http]'", name="httpx"
+        ) from None
     return httpx
 
 

@@ -39,15 +39,16 @@ class LangChainModel:
         try:
             from langchain_core.runnables import Runnable
         except ModuleNotFoundError:
-            msg = "LangChainModel needs LangChain: pip install 'effactor[langchain]'"
-            raise ModuleNotFoundError(msg, name="langchain_core") from None
+            raise ModuleNotFoundError(
+                "LangChainModel needs LangChain: pip install 'effactor[langchain]'",
+                name="langchain_core",
+            ) from None
         given: Any = self.runnable
         if not isinstance(given, Runnable):
-            msg = (
+            raise TypeError(
                 "LangChainModel: runnable must be a Runnable of LangChain, got a "
                 f"{type(given).__name__}; for a function, write RunnableLambda(function)"
             )
-            raise TypeError(msg)
         object.__setattr__(self, "name", given.get_name())
 
     async def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
@@ -72,11 +73,10 @@ class LangChainModel:
                 self._check_whole(part)
             text = part.text if isinstance(part, BaseMessage) else part
             if not isinstance(text, str):
-                msg = (
+                raise TypeError(
                     "LangChainModel: the runnable must return messages or strings, got "
                     f"{shown(part)}; add StrOutputParser() to its end"
                 )
-                raise TypeError(msg)
             if text:
                 yield str(text)
 

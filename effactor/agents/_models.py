@@ -35,12 +35,10 @@ class ChatMessage:
         """Check the fields."""
         if self.role not in _ROLES:
             known = ", ".join(map(repr, _ROLES))
-            msg = f"ChatMessage: role must be one of {known}, got {quoted(self.role)}"
-            raise ValueError(msg)
+            raise ValueError(f"ChatMessage: role must be one of {known}, got {quoted(self.role)}")
         content: Any = self.content
         if not isinstance(content, str):
-            msg = f"ChatMessage: content must be a string, got {quoted(content)}"
-            raise TypeError(msg)
+            raise TypeError(f"ChatMessage: content must be a string, got {quoted(content)}")
 
 
 class LanguageModel(Protocol):
@@ -82,11 +80,10 @@ class ModelAgent(AgentActor[str, str]):
         chosen: Any = self.model if model is None else model
         if isinstance(chosen, type) or not callable(getattr(chosen, "stream", None)):
             name = type(self).__name__
-            msg = (
+            raise TypeError(
                 f"{name}: model must have a method stream(messages), got {quoted(chosen)}; "
                 f"set it in the class, or create the agent with partial({name}, model)"
             )
-            raise TypeError(msg)
         self.model = chosen
 
     @override

@@ -131,11 +131,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
 
     def _check_followed(self) -> None:
         if not self._is_followed and not self._over:
-            msg = (
+            raise RuntimeError(
                 f"run {self.run_id!r} is already awaited, so it creates no events; iterate over "
                 "the run without awaiting it, and read run.result at the end"
             )
-            raise RuntimeError(msg)
 
     async def _next(self) -> TaskEvent:
         item: Any = _END

@@ -16,7 +16,6 @@ class ServerSentEvents:
     """Takes the bytes of a stream in chunks of any size, and returns the data of its events."""
 
     def __init__(self) -> None:
-        """Begin."""
         self._line: bytearray = bytearray()  # what has come of the line that has not ended
         self._data: bytearray = bytearray()  # of the event that has not ended
         self._is_new: bool = True
@@ -32,9 +31,6 @@ class ServerSentEvents:
 
         Args:
             chunk: The next bytes.
-
-        Yields:
-            The data of each event that ends with them.
         """
         if self._is_after_return:
             chunk = chunk.removeprefix(b"\n")  # the second half of the end of a line

@@ -113,13 +113,7 @@ class Span:
     )
 
     def __init__(self, envelope: Followed, task_id: str, agent_path: str) -> None:
-        """Begin; what the agent asks others from now on belongs to it.
-
-        Args:
-            envelope: The task's envelope.
-            task_id: The task's id.
-            agent_path: Path of its agent.
-        """
+        """Begin; what the agent asks others from now on belongs to it."""
         parent, outlet = envelope.trail, outlet_of(envelope)
         follower: _Follower | None = None if parent is None else parent.follower
         if outlet is not None:
@@ -142,10 +136,6 @@ class Span:
 
     def tell(self, kind: TaskEventType, data: Any) -> bool:
         """Tell all followers at once.
-
-        Args:
-            kind: What happened.
-            data: What belongs to it.
 
         Returns:
             Whether there is room for more; else `room` is to be awaited. After the end nothing is
@@ -177,15 +167,7 @@ class Span:
         return has_room
 
     def end(self, kind: TaskEventType, data: Any) -> bool:
-        """Tell all followers the end, after those of the streams that the task has left.
-
-        Args:
-            kind: How it ended.
-            data: What belongs to it.
-
-        Returns:
-            As `tell`.
-        """
+        """Tell all followers the end, after those of the streams that the task has left."""
         for span in list(self.below):
             outlet = span.envelope.stream
             if outlet is not None and outlet.closed:

@@ -57,7 +57,6 @@ class FlowAgent(AgentActor[In, Out]):
     """Runs a flow as one task, so that the agents of the flow have a parent."""
 
     def __init__(self, flow: Flow[In, Out]) -> None:
-        """Take the flow."""
         self.flow: Flow[In, Out] = flow
 
     @override
@@ -83,11 +82,10 @@ class AgentSystem:
         """
         given: Any = actor_system
         if given is not None and not isinstance(given, ActorSystem):
-            msg = (
+            raise TypeError(
                 "AgentSystem: actor_system must be an ActorSystem, "
                 f'got {quoted(given)}; write AgentSystem(ActorSystem("name"))'
             )
-            raise TypeError(msg)
         self.actor_system: ActorSystem = ActorSystem() if actor_system is None else actor_system
         runs = _RUNS.setdefault(self.actor_system, _Runs())
         self._runs, self._numbers = runs.by_id, runs.numbers
@@ -133,11 +131,10 @@ class AgentSystem:
         if run_id is None:
             name = self._free_name()
         elif run_id in self._runs:
-            msg = (
+            raise ValueError(
                 f"run: run_id {run_id!r} belongs to another run that has not ended; leave out "
                 "run_id"
             )
-            raise ValueError(msg)
         else:
             name = run_id
         task = Task(input, name)
@@ -168,9 +165,6 @@ class AgentSystem:
 
         Returns:
             The output of the flow. Failures are raised.
-
-        Raises:
-            TypeError: If *flow* is not a flow.
         """
         return await self.actor_system.run_free(a_flow("run_flow", "flow", flow).to_program(input))
 
@@ -194,9 +188,6 @@ class AgentSystem:
 
         Returns:
             The run, as for a single agent that does the task of the whole flow.
-
-        Raises:
-            TypeError: If *flow* is not a flow.
         """
         a_flow("run_flow_stream", "flow", flow)
 

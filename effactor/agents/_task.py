@@ -36,7 +36,6 @@ class Task(TaskMessage, Generic[In_co]):
     id: str | None = None
 
     def __init__(self, input: In_co, id: str | None = None) -> None:  # noqa: A002 - the fields
-        """Store the fields."""
         # A frozen dataclass's own calls a function for each field: twice as slow, for each task.
         fields = self.__dict__
         fields["input"] = input
@@ -110,7 +109,6 @@ class TaskResult(Generic[Out_co]):
         error: BaseException | None = None,
         status: TaskStatus = TaskStatus.COMPLETED,
     ) -> None:
-        """Store the fields."""
         fields = self.__dict__  # as in a `Task`
         fields["task_id"] = task_id
         fields["output"] = output
@@ -167,8 +165,7 @@ class TaskResult(Generic[Out_co]):
             return self.output
         if self.error is not None:
             raise self.error
-        msg = f"task {self.task_id!r} has no output: it is {self.status.value}"
-        raise RuntimeError(msg)
+        raise RuntimeError(f"task {self.task_id!r} has no output: it is {self.status.value}")
 
     def map(self, function: Callable[[Out_co], Out2]) -> TaskResult[Out2]:
         """Apply a function to the output, if there is one.
@@ -210,18 +207,9 @@ PLAIN.add(TaskResult)
 
 
 def a_result(answer: Any) -> TaskResult[Any]:
-    """Return the reply to a task if it is one of an agent.
-
-    Args:
-        answer: The reply to a task.
-
-    Returns:
-        The reply.
-
-    Raises:
-        TypeError: If a function has made an actor that is not an agent.
-    """
+    """Return the reply to a task if it is one of an agent."""
     if isinstance(answer, TaskResult):
         return answer  # pyright: ignore[reportUnknownVariableType]
-    msg = f"an agent must reply with a TaskResult, got {quoted(answer)}: derive it from AgentActor"
-    raise TypeError(msg)
+    raise TypeError(
+        f"an agent must reply with a TaskResult, got {quoted(answer)}: derive it from AgentActor"
+    )

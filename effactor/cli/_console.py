@@ -69,17 +69,12 @@ def whole_output() -> Generator[None]:
 
 
 def check_output() -> None:
-    """Check that stdout has taken all that was printed so far.
-
-    Raises:
-        WrongInput: If it has not.
-    """
+    """Check that stdout has taken all that was printed so far."""
     error: OSError | None = getattr(sys.stdout, "error", None)
     if error is not None:
         # Python would try again when it ends, and print a traceback.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        msg = f"cannot write to stdout: {error.strerror}"
-        raise WrongInput(msg)
+        raise WrongInput(f"cannot write to stdout: {error.strerror}")
 
 
 def text(lines: str) -> None:

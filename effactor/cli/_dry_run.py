@@ -76,7 +76,6 @@ def _drawn(target: Target, stubs: Any) -> Trace:
     try:
         return draw(program, answers=stubs)
     except MissingAnswer as error:
-        msg = f"{error}; on the command line, --answers names this mapping"
-        raise WrongInput(msg) from None
+        raise WrongInput(f"{error}; on the command line, --answers names this mapping") from None
     except TypeError as error:  # about the answers: what the program raises is in the trace
         raise WrongInput(str(error)) from None

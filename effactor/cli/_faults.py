@@ -21,41 +21,31 @@ _TARGET = re.compile(r"[\w.]+:[\w.]+")
 
 
 def faults_of(text: str) -> Faults:
-    """Read what may go wrong.
-
-    Args:
-        text: Arguments of `Faults`, or MODULE:NAME of one.
-
-    Returns:
-        The faults.
-
-    Raises:
-        WrongInput: If it is neither.
-    """
+    """Read what may go wrong."""
     if _TARGET.fullmatch(text):
         value = load(text).value
         if not isinstance(value, Faults):
-            msg = f"--faults: {text} must be a Faults object, got {quoted(value)}"
-            raise WrongInput(msg)
+            raise WrongInput(f"--faults: {text} must be a Faults object, got {quoted(value)}")
         return value
     try:
         budget, kinds = _read(text)
         for kind in kinds:
             if kind not in _KNOWN:
-                msg = f"there is no fault {kind!r}{nearest(kind, _KNOWN)}"
-                raise ValueError(msg)
+                raise ValueError(f"there is no fault {kind!r}{nearest(kind, _KNOWN)}")
         return Faults(*budget, **kinds)
     except (SyntaxError, TypeError, ValueError) as error:
         said = error.msg if isinstance(error, SyntaxError) else str(error)
-        msg = f"--faults {text!r}: {said}; write it as in --faults \"2, crash, drop='/account'\""
-        raise WrongInput(msg) from None
+        raise WrongInput(
+            f"--faults {text!r}: {said}; write it as in --faults \"2, crash, drop='/account'\""
+        ) from None
 
 
 def _read(text: str) -> tuple[list[Any], dict[str, Any]]:
     call = ast.parse(f"Faults({text})", mode="eval").body
     if not isinstance(call, ast.Call) or not isinstance(call.func, ast.Name):
-        msg = "there is a closing parenthesis without an opening one"
-        raise ValueError(msg)  # noqa: TRY004 - it is the text that is wrong
+        raise ValueError(  # noqa: TRY004 - it is the text that is wrong
+            "there is a closing parenthesis without an opening one"
+        )
     budget: list[Any] = []
     kinds: dict[str, Any] = {}
     for argument in call.args:
@@ -73,5 +63,6 @@ def _value(node: ast.expr) -> Any:
         return ast.literal_eval(node)
     except ValueError:
         said = ast.unparse(node)
-        msg = f"{said} must be a number, or a text in quotes such as '/account'"
-        raise ValueError(msg) from None
+        raise ValueError(
+            f"{said} must be a number, or a text in quotes such as '/account'"
+        ) from None

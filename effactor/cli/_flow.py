@@ -93,8 +93,7 @@ def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", 
     try:
         found = _read(file, modules, from_json if _is_json(file) else from_yaml)
     except BadFlow as error:
-        msg = f"{file}: {error.problems[0]}"
-        raise WrongInput(msg) from None
+        raise WrongInput(f"{file}: {error.problems[0]}") from None
     names = _registry(modules)
     if form == "yaml":
         text = found.to_yaml(names)
@@ -127,8 +126,7 @@ def _read(file: Path, modules: tuple[str, ...], read: Callable[[str, Registry], 
     try:
         text = file.read_text(encoding="utf-8-sig")
     except UnicodeDecodeError:
-        msg = f"{file} is not a text file"
-        raise WrongInput(msg) from None
+        raise WrongInput(f"{file} is not a text file") from None
     try:
         return read(text, names)
     except BadFlow as error:

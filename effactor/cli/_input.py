@@ -26,17 +26,13 @@ class Lines:
 
         Args:
             path: A file in UTF-8; `-` is the standard input.
-
-        Raises:
-            WrongInput: If it cannot be read, or a line is not UTF-8.
         """
         self._path = path
         self._kept: list[str] | None = None
         try:
             if path == "-":
                 if sys.stdin is None:  # a shell may close it: `effactor ... <&-`
-                    msg = "cannot read -: the standard input is closed"
-                    raise WrongInput(msg)
+                    raise WrongInput("cannot read -: the standard input is closed")
                 self._kept = list(_decoded(path, sys.stdin.buffer))
             elif not stat.S_ISREG(os.stat(path).st_mode):  # noqa: PTH116 - "-" is no Path
                 # A pipe can be read only once.
@@ -45,11 +41,9 @@ class Lines:
         except FileNotFoundError:
             folder = Path(path).parent
             known = os.listdir(folder) if folder.is_dir() else []  # noqa: PTH208 - names
-            msg = f"there is no file {path}{nearest(Path(path).name, known)}"
-            raise WrongInput(msg) from None
+            raise WrongInput(f"there is no file {path}{nearest(Path(path).name, known)}") from None
         except OSError as error:
-            msg = f"cannot read {path}: {error.strerror}"
-            raise WrongInput(msg) from None
+            raise WrongInput(f"cannot read {path}: {error.strerror}") from None
 
     def __len__(self) -> int:
         """Count the lines."""
@@ -69,6 +63,5 @@ def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
         try:
             text = line.decode("utf-8-sig" if number == 1 else "utf-8")
         except UnicodeDecodeError as error:
-            msg = f"{path}, line {number}: not UTF-8 (byte {error.start + 1})"
-            raise WrongInput(msg) from None
+            raise WrongInput(f"{path}, line {number}: not UTF-8 (byte {error.start + 1})") from None
         yield text.removesuffix("\n").removesuffix("\r")

@@ -97,9 +97,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     Args:
         arguments: What follows the command's name; None takes it from the shell.
-
-    Returns:
-        The exit status.
     """
     given = list(sys.argv[1:] if arguments is None else arguments)
     try:

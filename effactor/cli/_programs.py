@@ -35,7 +35,6 @@ def check_runnable(target: Target, lines: Lines | None) -> None:
     """Refuse what cannot be run, before anything is started.
 
     Args:
-        target: What the user named.
         lines: The input, or None.
 
     Raises:
@@ -44,60 +43,38 @@ def check_runnable(target: Target, lines: Lines | None) -> None:
     """
     wanted = _wanted(target)
     if lines is None and wanted.get("lines"):
-        msg = f"{target.text} needs input lines; add --input FILE"
-        raise WrongInput(msg)
+        raise WrongInput(f"{target.text} needs input lines; add --input FILE")
     if lines is not None and "lines" not in wanted:
-        msg = (
+        raise WrongInput(
             f"{target.text} has no parameter 'lines' for the input; add the parameter, or leave "
             "out --input"
         )
-        raise WrongInput(msg)
 
 
 def program_of(target: Target) -> Program[Any, Any, Any]:
-    """Return the program that a target is, or makes without arguments.
-
-    Args:
-        target: What the user named.
-
-    Returns:
-        The program.
-
-    Raises:
-        WrongInput: If it is neither.
-    """
+    """Return the program that a target is, or makes without arguments."""
     advice = "name a program, or a function without arguments that returns a program"
     if any(_wanted(target).values()):
-        msg = f"{target.text} needs an actor system, and a dry run has none; {advice}"
-        raise WrongInput(msg)
+        raise WrongInput(f"{target.text} needs an actor system, and a dry run has none; {advice}")
     made: Any = target.value
     if not is_program(made):
         made = made()
     if not is_program(made):
         if inspect.iscoroutine(made):
             made.close()
-        msg = f"{target.text} must return a program, got {_kind(made)}; {advice}"
-        raise WrongInput(msg)
+        raise WrongInput(f"{target.text} must return a program, got {_kind(made)}; {advice}")
     return made
 
 
 def check_scenario(target: Target) -> None:
-    """Refuse what cannot be simulated.
-
-    Args:
-        target: What the user named.
-
-    Raises:
-        WrongInput: If it is neither a program nor a function with `sim` or without arguments.
-    """
+    """Refuse what cannot be simulated."""
     advice = "name a program, or a function such as def scenario(sim)"
     function = target.value
     if is_program(function):
         return
     _refuse_flow(target)
     if not inspect.isroutine(function):
-        msg = f"{target.text} must be a scenario, got {_kind(function)}; {advice}"
-        raise WrongInput(msg)
+        raise WrongInput(f"{target.text} must be a scenario, got {_kind(function)}; {advice}")
     from effactor_interpreters.simulation.scenario.arguments import as_scenario
 
     try:
@@ -113,11 +90,10 @@ def _wanted(target: Target) -> dict[str, bool]:
         return {}
     _refuse_flow(target)
     if isinstance(function, type) or not callable(function):
-        msg = (
+        raise WrongInput(
             f"{target.text} must be a program or a function that returns a program, got "
             f"{_kind(function)}"
         )
-        raise WrongInput(msg)
     wanted: dict[str, bool] = {}
     foreign: list[str] = []
     for name, parameter in inspect.signature(function).parameters.items():
@@ -127,22 +103,20 @@ def _wanted(target: Target) -> dict[str, bool]:
         elif required:
             foreign.append(repr(name))
     if foreign:
-        msg = (
+        raise WrongInput(
             f"{target.text} has the unknown parameters {', '.join(foreign)}; a function can have "
             "only 'system' and 'lines'"
         )
-        raise WrongInput(msg)
     return wanted
 
 
 def _refuse_flow(target: Target) -> None:
     if isinstance(target.value, Flow):
         name = target.text.partition(":")[2]
-        msg = (
+        raise WrongInput(
             f"{target.text} is a flow, which needs an input; name a program, such as "
             f"{name}.to_program(input), or a function that returns a program"
         )
-        raise WrongInput(msg)
 
 
 def _kind(value: object) -> str:

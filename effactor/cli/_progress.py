@@ -37,11 +37,7 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
     """Show progress on stderr while the block runs, if that is a terminal.
 
     Args:
-        label: What is going on.
         total: The total number; None if unknown.
-
-    Yields:
-        A function to call with how many are done.
     """
     console = Console(stderr=True)
     bar = Progress(

@@ -46,16 +46,14 @@ def _a_pattern(
     try:
         return None if text is None else re.compile(text)
     except re.error as error:
-        msg = f"{text!r} is not a regular expression: {error}"
-        raise click.BadParameter(msg) from None
+        raise click.BadParameter(f"{text!r} is not a regular expression: {error}") from None
 
 
 def _in_a_folder(
     _context: click.Context, _option: click.Parameter, file: Path | None
 ) -> Path | None:
     if file is not None and not file.parent.is_dir():
-        msg = f"there is no folder {str(file.parent)!r}"
-        raise click.BadParameter(msg)
+        raise click.BadParameter(f"there is no folder {str(file.parent)!r}")
     return file
 
 

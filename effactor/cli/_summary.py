@@ -26,7 +26,6 @@ class Outcomes:
     """
 
     def __init__(self) -> None:
-        """Begin with none."""
         self.total: int = 0
         self.counts: dict[str, int] = {}
         self.notes: dict[str, list[str]] = {}
@@ -35,7 +34,6 @@ class Outcomes:
         """Count one.
 
         Args:
-            label: What became of it.
             note: What else there is to say; empty for nothing.
         """
         self.total += 1
@@ -44,26 +42,15 @@ class Outcomes:
             self.notes.setdefault(label, []).append(note)
 
     def in_words(self) -> str:
-        """Say it in one line.
-
-        Returns:
-            Text such as `488 sold, 7 out of stock`.
-        """
+        """Say it in one line."""
         return ", ".join(f"{count:,} {label}" for label, count in self._ranked())
 
     def as_json(self) -> dict[str, Any]:
-        """Say it as plain data.
-
-        Returns:
-            Counts by label, and all notes.
-        """
+        """Say it as plain data."""
         return {"total": self.total, "outcomes": dict(self._ranked()), "notes": self.notes}
 
     def table(self, seconds: float) -> RenderableType:
         """Say it as a table, most frequent label first.
-
-        Args:
-            seconds: How long it took.
 
         Returns:
             The table; the first few notes of each label.

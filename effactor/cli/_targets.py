@@ -37,31 +37,18 @@ class Target:
 
 
 def load(text: str) -> Target:
-    """Import what has a name, also from the current folder.
-
-    Args:
-        text: MODULE:NAME. The name may have dots, as in `shop:Till.takings`.
-
-    Returns:
-        The target.
-
-    Raises:
-        WrongInput: If there is no such module or name, or importing it fails.
-    """
+    """Import what has a name, also from the current folder."""
     module_name, colon, name = text.partition(":")
     if not colon or not module_name or not name:
-        msg = f"{text!r} must have the form MODULE:NAME, such as shop:checkout"
-        raise WrongInput(msg)
+        raise WrongInput(f"{text!r} must have the form MODULE:NAME, such as shop:checkout")
     if "/" in module_name or module_name.endswith(".py"):
         dotted = module_name.removesuffix(".py").strip("./").replace("/", ".")
-        msg = f"{module_name} is a file; name its module: {dotted}:{name}"
-        raise WrongInput(msg)
+        raise WrongInput(f"{module_name} is a file; name its module: {dotted}:{name}")
     if not all(part.isidentifier() for part in module_name.split(".")):
-        msg = (
+        raise WrongInput(
             f"{text!r} must have the form MODULE:NAME, but {module_name!r} cannot be the name of a "
             "module"
         )
-        raise WrongInput(msg)
     value: Any = _imported(module_name)
     reached = module_name
     for part in name.split("."):
@@ -69,36 +56,20 @@ def load(text: str) -> Target:
             value = getattr(value, part)
         except AttributeError:
             near = nearest(part, dir(value))
-            msg = f"{reached} has no {part!r}{near}"
-            raise WrongInput(msg) from None
+            raise WrongInput(f"{reached} has no {part!r}{near}") from None
         reached = f"{reached}.{part}"
     return Target(text, module_name, value)
 
 
 def load_module(name: str) -> ModuleType:
-    """Import a module, also from the current folder.
-
-    Args:
-        name: Its name, such as `shop.agents`.
-
-    Returns:
-        The module.
-
-    Raises:
-        WrongInput: If there is none, or importing it fails.
-    """
+    """Import a module, also from the current folder."""
     if not all(part.isidentifier() for part in name.split(".")):
-        msg = f"{name!r} cannot be the name of a module, such as shop.agents"
-        raise WrongInput(msg)
+        raise WrongInput(f"{name!r} cannot be the name of a module, such as shop.agents")
     return _imported(name)
 
 
 def nearest(wanted: str, known: Iterable[str]) -> str:
     """Suggest what was meant.
-
-    Args:
-        wanted: What the user wrote.
-        known: What there is.
 
     Returns:
         Text to append, such as `; did you mean 'checkout'?`; empty if nothing is near.
@@ -121,8 +92,9 @@ def _imported(name: str) -> ModuleType:
         missing = error.name or ""
         if missing and (missing == name or name.startswith(f"{missing}.")):
             near = nearest(name, (module.name for module in pkgutil.iter_modules([here])))
-            msg = f"there is no module {missing!r} in {here} or in Python's search path{near}"
-            raise WrongInput(msg) from None
+            raise WrongInput(
+                f"there is no module {missing!r} in {here} or in Python's search path{near}"
+            ) from None
         raise _import_failed(name, error) from None
     except KeyboardInterrupt:
         raise

@@ -30,9 +30,6 @@ _MACHINERY: Final = (
 def useful(error: BaseException) -> str:
     """Write an exception as Python does, with the frames of the user's code only.
 
-    Args:
-        error: The exception.
-
     Returns:
         The text. An exception that no line of the user's had a part in keeps all
         its frames, unless effactor raised it on purpose.
@@ -55,9 +52,6 @@ def _all(found: traceback.TracebackException) -> Iterator[traceback.TracebackExc
 
 def place(error: BaseException) -> str:
     """Say in which line of the user's code an exception was raised.
-
-    Args:
-        error: The exception.
 
     Returns:
         Text such as `shop.py, line 41`; empty if no line of the user's is known.

@@ -43,6 +43,5 @@ def _app_of(target: str) -> App:
         found = [each for each in vars(load_module(target)).values() if isinstance(each, App)]
     if len(found) != 1 or not isinstance(found[0], App):
         module = target.partition(":")[0]
-        msg = f"{target} must have exactly one App; name the App, such as {module}:app"
-        raise WrongInput(msg)
+        raise WrongInput(f"{target} must have exactly one App; name the App, such as {module}:app")
     return found[0]

@@ -61,9 +61,6 @@ def _cut(text: str, length: int) -> str:
 def duration(operation: RecordedOperation) -> str:
     """Return the duration of an operation as text, if it is known.
 
-    Args:
-        operation: The operation.
-
     Returns:
         Such as ` (0.5 s)`; empty if it is not known, or took no time.
     """

@@ -82,13 +82,11 @@ class History:
         Args:
             clock: A function that returns the time in seconds, such as `time.time`, or None. It is
                 for reports only. Programs use `free_now`.
-
-        Raises:
-            TypeError: If *clock* is not a function.
         """
         if clock is not None and not callable(clock):
-            msg = f"History: clock must be a function that returns seconds, got {quoted(clock)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"History: clock must be a function that returns seconds, got {quoted(clock)}"
+            )
         self._clock: Callable[[], float] | None = clock
         self._operations: list[RecordedOperation] = []
         self._records: int = 0
@@ -177,12 +175,14 @@ class History:
             ValueError: If the operation does not exist or has already ended.
         """
         if not 0 <= number < len(self._operations):
-            msg = f"history.{outcome}: no operation {quoted(number)}; use the number from invoke"
-            raise ValueError(msg)
+            raise ValueError(
+                f"history.{outcome}: no operation {quoted(number)}; use the number from invoke"
+            )
         operation = self._operations[number]
         if operation.end is not None:
-            msg = f"history.{outcome}: operation {number} has ended already: {operation}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"history.{outcome}: operation {number} has ended already: {operation}"
+            )
         self._operations[number] = replace(
             operation,
             end=self._records,

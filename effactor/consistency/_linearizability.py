@@ -146,11 +146,13 @@ def linearizable(
     """
     judged = operations_of("linearizable", history)
     if not isinstance(model, Model):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"linearizable: model must be a Model, such as models.register(), got {quoted(model)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"linearizable: model must be a Model, such as models.register(), got {quoted(model)}"
+        )
     if partition is not None and not callable(partition):
-        msg = f"linearizable: partition must be a function of an operation, got {quoted(partition)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"linearizable: partition must be a function of an operation, got {quoted(partition)}"
+        )
     _ = count("linearizable", "limit", limit)
     parts = _parts(judged, partition or model.partition)
     explored = 0

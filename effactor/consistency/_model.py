@@ -140,7 +140,6 @@ class IfTold:
     __slots__ = ("value",)
 
     def __init__(self, value: object) -> None:
-        """Keep the value."""
         self.value: object = value
 
     @override
@@ -157,35 +156,26 @@ class IfTold:
 def _check(initial: object, function: Any, partition: Any, read_only: Any) -> None:
     check_hashable("Model", "initial", initial)
     if not callable(function):
-        msg = f"Model: expected a function of a state and an operation, got {quoted(function)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"Model: expected a function of a state and an operation, got {quoted(function)}"
+        )
     if partition is not None and not callable(partition):
-        msg = f"Model: partition must be a function of an operation, got {quoted(partition)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"Model: partition must be a function of an operation, got {quoted(partition)}"
+        )
     if read_only is not None and not callable(read_only):
-        msg = (
+        raise TypeError(
             "Model: read_only must be a function of an operation and a result, got "
             f"{quoted(read_only)}"
         )
-        raise TypeError(msg)
 
 
 def check_hashable(where: str, what: str, value: object) -> None:
-    """Check that a value is hashable.
-
-    Args:
-        where: What needs it, for the error.
-        what: Its name there.
-        value: The value.
-
-    Raises:
-        TypeError: If it is not hashable.
-    """
+    """Check that a value is hashable."""
     try:
         hash(value)
     except TypeError:
-        msg = (
+        raise TypeError(
             f"{where}: {what} must be hashable, got {quoted(value)}; "
             "use a tuple for a list, a frozenset for a set, a frozen dataclass for an object"
-        )
-        raise TypeError(msg) from None
+        ) from None

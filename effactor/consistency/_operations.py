@@ -14,19 +14,7 @@ if TYPE_CHECKING:
 def operations_of(
     where: str, history: History | Iterable[RecordedOperation]
 ) -> list[RecordedOperation]:
-    """List the operations that may have taken effect, in order of beginning.
-
-    Args:
-        where: The function that received them, for errors.
-        history: A history, or operations.
-
-    Returns:
-        All but those that failed.
-
-    Raises:
-        TypeError: If the argument has a wrong type.
-        ValueError: If an operation ended before it started, or two have the same number.
-    """
+    """List the operations that may have taken effect, in order of beginning."""
     given: Any = history
     if isinstance(given, History):
         return [o for o in given.operations if o.outcome != "fail"]
@@ -37,15 +25,14 @@ def operations_of(
     numbers: set[int] = set()
     for operation in operations:
         if not isinstance(operation, RecordedOperation):
-            msg = f"{where}: history must be a History or operations, got {quoted(operation)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{where}: history must be a History or operations, got {quoted(operation)}"
+            )
         if operation.outcome == "ok" and (operation.end is None or operation.end < operation.begin):
-            msg = (
+            raise ValueError(
                 f"{where}: operation {operation.number} ends before it begins: {quoted(operation)}"
             )
-            raise ValueError(msg)
         if operation.number in numbers:
-            msg = f"{where}: two operations have the number {operation.number}"
-            raise ValueError(msg)
+            raise ValueError(f"{where}: two operations have the number {operation.number}")
         numbers.add(operation.number)
     return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)

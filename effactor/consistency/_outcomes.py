@@ -27,11 +27,6 @@ Outcome = Literal["ok", "fail", "info"]
 def of_ask(error: object, ref: ActorRef[Any], message: object) -> Outcome:
     """Tell how an ask ended that did not end with a reply.
 
-    Args:
-        error: What it failed with or raised.
-        ref: Who was asked.
-        message: The message.
-
     Returns:
         `"ok"` for a failure that the message declares, which is a reply; `"fail"` if the
         message was certainly not handled; else `"info"`.

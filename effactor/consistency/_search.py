@@ -76,15 +76,7 @@ def search(operations: Sequence[RecordedOperation], model: Model[Any], limit: in
     Args:
         operations: Those with outcome `"ok"` must be in the order, those with `"info"` may
             be; those with `"fail"` must have been left out.
-        model: The sequential specification.
         limit: How many configurations to explore at most: it bounds time and memory.
-
-    Returns:
-        The order, or where it fails.
-
-    Raises:
-        TypeError: If a state of the model is not hashable.
-        ValueError: If an operation that the model calls read-only changes a state.
     """
     return _Search(operations, model).run(limit)
 
@@ -240,11 +232,10 @@ class _Search:
         return Found("unknown", (), explored, operation, self._dead_ends(blocked))
 
     def _not_read_only(self, operation: RecordedOperation, state: object) -> None:
-        msg = (
+        raise ValueError(
             f"{self.model!r}: read_only is true for {operation}, which changes "
             f"the state {quoted(state)}; the verdict would be wrong"
         )
-        raise ValueError(msg)
 
     @staticmethod
     def _dead_ends(blocked: list[tuple[Path, Any]]) -> tuple[DeadEnd, ...]:

@@ -280,8 +280,7 @@ def _key(operation: Any) -> Hashable:
 
 def _unknown(model: str, operation: object, *known: type[Any]) -> Never:
     names = ", ".join(cls.__name__ for cls in known)
-    msg = (
+    raise TypeError(
         f"models.{model}: cannot apply {quoted(operation)}, its operations are {names}; "
         "map your messages to these with operation=..., or write a Model for your messages"
     )
-    raise TypeError(msg)

@@ -99,7 +99,6 @@ class DeferredGet(Operation[A_co, E_co]):
     __slots__ = ("deferred",)
 
     def __init__(self, deferred: Deferred[Any, Any]) -> None:
-        """Store the deferred."""
         self.deferred: Deferred[Any, Any] = deferred
 
     @override
@@ -116,7 +115,6 @@ class DeferredComplete(Operation[bool]):
     def __init__(
         self, deferred: Deferred[Any, Any], outcome: Succeeded[Any] | FailedWith[Any]
     ) -> None:
-        """Store the fields."""
         self.deferred: Deferred[Any, Any] = deferred
         self.outcome: Succeeded[Any] | FailedWith[Any] = outcome
 
@@ -135,7 +133,6 @@ class DeferredIsDone(Operation[bool]):
     __slots__ = ("deferred",)
 
     def __init__(self, deferred: Deferred[Any, Any]) -> None:
-        """Store the deferred."""
         self.deferred: Deferred[Any, Any] = deferred
 
     @override

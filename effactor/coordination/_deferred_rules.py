@@ -27,19 +27,11 @@ class DeferredRules(Generic[W]):
     __slots__ = ("outcome", "waiting")
 
     def __init__(self) -> None:
-        """Begin without an outcome."""
         self.outcome: Succeeded[Any] | FailedWith[Any] | None = None
         self.waiting: WaitQueue[W, None] = WaitQueue()
 
     def complete(self, outcome: Succeeded[Any] | FailedWith[Any]) -> bool:
-        """Complete it, unless it was completed before.
-
-        Args:
-            outcome: The result or the failure.
-
-        Returns:
-            Whether this was the first completion.
-        """
+        """Complete it, unless it was completed before."""
         if self.outcome is not None:
             return False
         self.outcome = outcome
@@ -50,11 +42,7 @@ class DeferredRules(Generic[W]):
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, Any]]:
-        """Take out who can be served now.
-
-        Yields:
-            Each waiter with the outcome, in order of arrival.
-        """
+        """Take out who can be served now."""
         while self.outcome is not None and self.waiting:
             waiter, _ = self.waiting.pop()
             yield waiter, self.outcome

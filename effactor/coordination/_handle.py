@@ -24,10 +24,10 @@ class Handle:
     KIND: ClassVar[str]
 
     def __init__(self, name: str | None) -> None:
-        """Store the name."""
         if name is not None and (not isinstance(name, str) or not name):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"{type(self).__name__}: name must be a non-empty string, got {quoted(name)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"{type(self).__name__}: name must be a non-empty string, got {quoted(name)}"
+            )
         self.name: str | None = name
 
     def empty_contents(self) -> Any:
@@ -57,8 +57,7 @@ class Handle:
     @override
     def __reduce__(self) -> Never:
         """Raise TypeError, because the contents belong to one process."""
-        msg = (
+        raise TypeError(
             f"cannot pickle {self.describe()}: its contents belong to the system that runs "
             "the program; create it inside the program, or share the data through an actor"
         )
-        raise TypeError(msg)

@@ -20,7 +20,6 @@ class Entry:
     __slots__ = ("item", "priority", "serial")
 
     def __init__(self, item: Any, priority: float, serial: int) -> None:
-        """Store the fields."""
         self.item: Any = item
         self.priority: float = priority
         self.serial: int = serial
@@ -46,11 +45,7 @@ class Items(Protocol):
         ...
 
     def remove(self, entry: Entry) -> bool:
-        """Take a certain entry out.
-
-        Returns:
-            Whether it was there.
-        """
+        """Take a certain entry out."""
         ...
 
 
@@ -61,7 +56,6 @@ class InOrder:
     __slots__ = ("_entries",)
 
     def __init__(self) -> None:
-        """Begin empty."""
         self._entries: deque[Entry] = deque()
 
     def __len__(self) -> int:
@@ -100,7 +94,6 @@ class ByPriority:
     __slots__ = ("_heap",)
 
     def __init__(self) -> None:
-        """Begin empty."""
         # Serials differ, so a comparison never reaches the entry.
         self._heap: list[tuple[float, int, Entry]] = []
 

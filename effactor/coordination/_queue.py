@@ -60,15 +60,13 @@ class Queue(Handle, Generic[A]):
             name: What errors and traces call it.
 
         Raises:
-            TypeError: If *capacity* is not a whole number.
             ValueError: If *capacity* is below 1, *order* is unknown, or *name* is empty.
         """
         super().__init__(name)
         if capacity is not None:
             count("Queue", "capacity", capacity)
         if order not in {"fifo", "priority"}:
-            msg = f'Queue: order must be "fifo" or "priority", got {quoted(order)}'
-            raise ValueError(msg)
+            raise ValueError(f'Queue: order must be "fifo" or "priority", got {quoted(order)}')
         self.capacity: int | None = capacity
         self.order: Literal["fifo", "priority"] = order
 
@@ -83,21 +81,17 @@ class Queue(Handle, Generic[A]):
             A program that returns None when the item is in the queue.
 
         Raises:
-            TypeError: If *priority* is not a number.
             ValueError: If *priority* is NaN, or the queue has no priorities.
         """
         if isinstance(priority, bool) or not isinstance(priority, int | float):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"put: priority must be a number, got {quoted(priority)}"
-            raise TypeError(msg)
+            raise TypeError(f"put: priority must be a number, got {quoted(priority)}")
         if priority != priority:  # noqa: PLR0124 - NaN, which has no place in an order
-            msg = "put: priority must not be nan"
-            raise ValueError(msg)
+            raise ValueError("put: priority must not be nan")
         if priority and self.order != "priority":
-            msg = (
+            raise ValueError(
                 f"put: {self.describe()} has no priorities, got {quoted(priority)}: "
                 'create it with order="priority"'
             )
-            raise ValueError(msg)
         return QueuePut(self, item, priority)
 
     def get(self) -> Program[A]:
@@ -133,9 +127,6 @@ class Queue(Handle, Generic[A]):
 
         Returns:
             A program that ends with the result, failure or defect of the program for the item.
-
-        Raises:
-            TypeError: If *function* is not a function.
         """
         structure.a_function("process", "function", function, "a program that does the job")
         return QueueProcess(self, function)
@@ -184,7 +175,6 @@ class QueuePut(Operation[None]):
     __slots__ = ("item", "priority", "queue")
 
     def __init__(self, queue: Queue[Any], item: Any, priority: float) -> None:
-        """Store the fields."""
         self.queue: Queue[Any] = queue
         self.item: Any = item
         self.priority: float = priority
@@ -202,7 +192,6 @@ class QueueGet(Operation[A_co]):
     __slots__ = ("queue",)
 
     def __init__(self, queue: Queue[Any]) -> None:
-        """Store the queue."""
         self.queue: Queue[Any] = queue
 
     @override
@@ -217,7 +206,6 @@ class QueueDone(Operation[None]):
     __slots__ = ("queue",)
 
     def __init__(self, queue: Queue[Any]) -> None:
-        """Store the queue."""
         self.queue: Queue[Any] = queue
 
     @override
@@ -232,7 +220,6 @@ class QueueJoin(Operation[None]):
     __slots__ = ("queue",)
 
     def __init__(self, queue: Queue[Any]) -> None:
-        """Store the queue."""
         self.queue: Queue[Any] = queue
 
     @override
@@ -247,7 +234,6 @@ class QueueSize(Operation[int]):
     __slots__ = ("queue",)
 
     def __init__(self, queue: Queue[Any]) -> None:
-        """Store the queue."""
         self.queue: Queue[Any] = queue
 
     @override
@@ -264,7 +250,6 @@ class QueueProcess(Composite[A_co, E_co, F_co]):
     def __init__(
         self, queue: Queue[Any], function: Callable[[Any], Program[Any, Any, Any]]
     ) -> None:
-        """Store the fields."""
         self.queue: Queue[Any] = queue
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
 

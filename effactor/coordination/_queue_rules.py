@@ -38,7 +38,6 @@ class QueueRules(Generic[W]):
 
         Args:
             capacity: The maximum number of items; None for no limit.
-            by_priority: Whether the smallest priority is taken first.
         """
         self._capacity: int | None = capacity
         self._serial: int = 0
@@ -59,35 +58,19 @@ class QueueRules(Generic[W]):
         return not self.items and not self.in_hand
 
     def put(self, item: Any, priority: float) -> Entry:
-        """Put an item in; there must be room.
-
-        Args:
-            item: The item.
-            priority: Its priority.
-
-        Returns:
-            Its entry.
-        """
+        """Put an item in; there must be room."""
         self._serial += 1
         entry = Entry(item, priority, self._serial)
         self.items.push(entry)
         return entry
 
     def take(self) -> Entry:
-        """Take the next item; there must be one.
-
-        Returns:
-            Its entry. The item is in hand until `done`.
-        """
+        """Take the next item; there must be one."""
         self.in_hand += 1
         return self.items.pop()
 
     def done(self) -> bool:
-        """Count one item in hand as finished.
-
-        Returns:
-            Whether there was one.
-        """
+        """Count one item in hand as finished."""
         if not self.in_hand:
             return False
         self.in_hand -= 1
@@ -97,22 +80,12 @@ class QueueRules(Generic[W]):
         """Return an item to its place, because its receiver was interrupted.
 
         The queue may hold more than its capacity for a while.
-
-        Args:
-            entry: What was taken.
         """
         self.in_hand -= 1
         self.items.restore(entry)
 
     def revoke(self, entry: Entry) -> bool:
-        """Remove an item, because its `put` was interrupted while it waited.
-
-        Args:
-            entry: What was put.
-
-        Returns:
-            Whether the item was still in the queue.
-        """
+        """Remove an item, because its `put` was interrupted while it waited."""
         return self.items.remove(entry)
 
     def lines(self) -> tuple[WaitQueue[W, Any], ...]:

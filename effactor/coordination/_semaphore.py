@@ -48,7 +48,6 @@ class Semaphore(Handle):
             name: What errors and traces call it.
 
         Raises:
-            TypeError: If *permits* is not a whole number.
             ValueError: If *permits* is below 1, or *name* is empty.
         """
         super().__init__(name)
@@ -62,9 +61,6 @@ class Semaphore(Handle):
 
         Returns:
             A program that waits for a permit, runs *program* and always releases the permit.
-
-        Raises:
-            TypeError: If *program* is not a program.
         """
         return WithPermits(self, 1, structure.a_program("with_permit", "program", program))
 
@@ -78,16 +74,14 @@ class Semaphore(Handle):
             A function that takes the program.
 
         Raises:
-            TypeError: If *permits* is not a whole number.
             ValueError: If *permits* is below 1, or more than the semaphore has.
         """
         count("with_permits", "permits", permits)
         if permits > self.permits:
-            msg = (
+            raise ValueError(
                 f"with_permits: permits must be at most {self.permits}, the number that "
                 f"{self.describe()} has, got {quoted(permits)}"
             )
-            raise ValueError(msg)
         return Permits(self, permits)
 
     def available(self) -> Program[int]:
@@ -116,7 +110,6 @@ class Permits(structure.FunctionValue):
     __slots__ = ("permits", "semaphore")
 
     def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        """Store the fields."""
         self.semaphore: Semaphore = semaphore
         self.permits: int = permits
 
@@ -133,7 +126,6 @@ class WithPermits(Composite[A_co, E_co, F_co]):
     __slots__ = ("permits", "semaphore", "source")
 
     def __init__(self, semaphore: Semaphore, permits: int, source: Program[Any, Any, Any]) -> None:
-        """Store the fields."""
         self.semaphore: Semaphore = semaphore
         self.permits: int = permits
         self.source: Program[Any, Any, Any] = source
@@ -159,7 +151,6 @@ class SemaphoreAcquire(Operation[None]):
     __slots__ = ("permits", "semaphore")
 
     def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        """Store the fields."""
         self.semaphore: Semaphore = semaphore
         self.permits: int = permits
 
@@ -175,7 +166,6 @@ class SemaphoreRelease(Operation[None]):
     __slots__ = ("permits", "semaphore")
 
     def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        """Store the fields."""
         self.semaphore: Semaphore = semaphore
         self.permits: int = permits
 
@@ -191,7 +181,6 @@ class SemaphoreAvailable(Operation[int]):
     __slots__ = ("semaphore",)
 
     def __init__(self, semaphore: Semaphore) -> None:
-        """Store the semaphore."""
         self.semaphore: Semaphore = semaphore
 
     @override
@@ -200,12 +189,5 @@ class SemaphoreAvailable(Operation[int]):
 
 
 def counted(permits: int) -> str:
-    """Return the number of permits as text.
-
-    Args:
-        permits: The number.
-
-    Returns:
-        Text such as `2 permits`.
-    """
+    """Return the number of permits as text."""
     return "1 permit" if permits == 1 else f"{permits} permits"

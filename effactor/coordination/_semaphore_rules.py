@@ -29,15 +29,11 @@ class SemaphoreRules(Generic[W]):
     __slots__ = ("available", "waiting")
 
     def __init__(self, permits: int) -> None:
-        """Begin with all *permits* available."""
         self.available: int = permits
         self.waiting: WaitQueue[W, int] = WaitQueue()
 
     def acquire(self, permits: int) -> bool:
         """Acquire permits, if there are enough and no other program waits.
-
-        Args:
-            permits: How many.
 
         Returns:
             Whether the permits were acquired; otherwise the program must wait.
@@ -48,11 +44,7 @@ class SemaphoreRules(Generic[W]):
         return True
 
     def release(self, permits: int) -> None:
-        """Take permits back.
-
-        Args:
-            permits: How many, of those that were lent.
-        """
+        """Take permits back."""
         self.available += permits
 
     def lines(self) -> tuple[WaitQueue[W, int], ...]:
@@ -60,11 +52,7 @@ class SemaphoreRules(Generic[W]):
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, int]]:
-        """Lend to those who can be served now.
-
-        Yields:
-            Each waiter with the number of its permits, in order of arrival.
-        """
+        """Lend to those who can be served now."""
         while self.waiting and self.waiting.first_wanted() <= self.available:
             waiter, permits = self.waiting.pop()
             self.available -= permits

@@ -25,7 +25,6 @@ class WaitQueue(Generic[W, X]):
     __slots__ = ("_waiters",)
 
     def __init__(self) -> None:
-        """Create an empty queue."""
         self._waiters: OrderedDict[W, X] = OrderedDict()
 
     def __len__(self) -> int:
@@ -41,7 +40,6 @@ class WaitQueue(Generic[W, X]):
 
         Args:
             waiter: Who waits; hashable.
-            wanted: What it asks for.
         """
         self._waiters[waiter] = wanted
 
@@ -50,22 +48,11 @@ class WaitQueue(Generic[W, X]):
         return self._waiters[next(iter(self._waiters))]
 
     def pop(self) -> tuple[W, X]:
-        """Take the first waiter out; there must be one.
-
-        Returns:
-            The waiter, and what it asks for.
-        """
+        """Take the first waiter out; there must be one."""
         return self._waiters.popitem(last=False)
 
     def leave(self, waiter: W) -> bool:
-        """Take a waiter out, wherever it stands.
-
-        Args:
-            waiter: The waiter.
-
-        Returns:
-            Whether it stood in the line.
-        """
+        """Take a waiter out, wherever it stands."""
         if waiter not in self._waiters:
             return False
         del self._waiters[waiter]

@@ -60,7 +60,6 @@ class Faults:
         drift: Fraction by which a clock runs too slow or too fast.
 
     Raises:
-        TypeError: If an argument is of a wrong type.
         ValueError: If a value is out of range, or no fault is possible.
     """
 
@@ -97,35 +96,34 @@ class Faults:
         for kind in KINDS:
             self._permit(kind, given[kind])
         if recoverable is not None and not callable(recoverable):
-            msg = (
+            raise TypeError(
                 "Faults: recoverable must be a function of the Situation, such as "
                 f"minority_of(group), got {quoted(recoverable)}"
             )
-            raise TypeError(msg)
         self.recoverable: Recoverable | None = recoverable
         self.plan: tuple[Fault, ...] = _plan(plan)
         self.heal: tuple[str, ...] | None = None
         if heal is not None:
             if isinstance(heal, str) or not isinstance(heal, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
-                msg = f"Faults: heal must be a list of refs or paths, got {quoted(heal)}"
-                raise TypeError(msg)
+                raise TypeError(f"Faults: heal must be a list of refs or paths, got {quoted(heal)}")
             self.heal = tuple(path_of("Faults: heal", actor) for actor in heal)
         self.heal_after: float = float(number("Faults", "heal_after", heal_after, above=True))
         self.lasting: float = float(number("Faults", "lasting", lasting, above=True))
         self.skew: float = float(number("Faults", "skew", skew, above=True))
         if isinstance(drift, bool) or not isinstance(drift, int | float) or not 0 < drift < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise ValueError(
                 "Faults: drift must be a fraction between 0 and 1, such as 0.5, got "
                 f"{quoted(drift)}"
             )
-            raise ValueError(msg)
         self.drift: float = float(drift)
         if not self.plan and not self.most:
-            msg = "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
-            raise ValueError(msg)
+            raise ValueError(
+                "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
+            )
         if self.most and not self.budget:
-            msg = f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
-            raise ValueError(msg)
+            raise ValueError(
+                f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
+            )
 
     def _permit(self, kind: Kind, permission: Any) -> None:
         if permission is False:
@@ -136,19 +134,22 @@ class Faults:
             return
         if isinstance(permission, int):
             if permission < 1:
-                msg = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
-                raise ValueError(msg)
+                raise ValueError(
+                    f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
+                )
             self.most[kind] = permission
             return
         if isinstance(permission, str | ActorRef) or (callable(permission) and kind in _BY_NAME):
             permission = (permission,)
         if not isinstance(permission, Iterable):
-            msg = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
+            )
         names = frozenset(_name(kind, where, each) for each in permission)  # pyright: ignore[reportUnknownVariableType]
         if not names:
-            msg = f"{where} must not be an empty list; leave it out, or list the targets"
-            raise ValueError(msg)
+            raise ValueError(
+                f"{where} must not be an empty list; leave it out, or list the targets"
+            )
         self.actors[kind] = names
 
     def permits(self, kind: Kind, target: str) -> bool:
@@ -242,8 +243,7 @@ def _name(kind: Kind, where: str, each: Any) -> str:
     name = getattr(each, "__qualname__", each)
     if not isinstance(name, str) or not name:
         what = "functions or their names" if kind == "external" else "names of sites"
-        msg = f"{where} must list {what}, got {quoted(each)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where} must list {what}, got {quoted(each)}")
     return name
 
 
@@ -253,24 +253,16 @@ def _plan(plan: Any) -> tuple[Fault, ...]:
     faults = tuple(plan)
     for fault in faults:
         if not isinstance(fault, Fault):
-            msg = (
+            raise TypeError(
                 "Faults: plan must be a list of faults, as in plan=(crash('/payment', "
                 f"before_event=3),), got {quoted(fault)}"
             )
-            raise TypeError(msg)
     return faults
 
 
 def check_faults(where: str, faults: object) -> None:
-    """Check the argument `faults`.
-
-    Args:
-        where: The function that received it, for the error.
-        faults: What was given.
-
-    Raises:
-        TypeError: If it is neither None nor `Faults`.
-    """
+    """Check the argument `faults`."""
     if faults is not None and not isinstance(faults, Faults):
-        msg = f"{where}: faults must be Faults(...), as in Faults(crash=True), got {quoted(faults)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: faults must be Faults(...), as in Faults(crash=True), got {quoted(faults)}"
+        )

@@ -11,30 +11,20 @@ _MOST: Final = 1e9
 
 
 def check_clock(where: str, skew: object, drift: object) -> None:
-    """Check the skew and the drift of a clock.
-
-    Args:
-        where: The function that received it, for the error.
-        skew: Seconds.
-        drift: A fraction.
-
-    Raises:
-        ValueError: If one of them is not a number or too large, drift is -1 or less, or both are 0.
-    """
+    """Check the skew and the drift of a clock."""
     for name, number in (("skew", skew), ("drift", drift)):
         if (
             isinstance(number, bool)
             or not isinstance(number, int | float)
             or not abs(number) <= _MOST
         ):
-            msg = (
+            raise ValueError(
                 f"{where}: {name} must be a number from {-_MOST:g} to {_MOST:g}, got "
                 f"{quoted(number)}"
             )
-            raise ValueError(msg)
     if isinstance(drift, int | float) and drift <= -1:
-        msg = f"{where}: drift must be > -1, or time would run backwards, got {quoted(drift)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: drift must be > -1, or time would run backwards, got {quoted(drift)}"
+        )
     if not skew and not drift:
-        msg = f"{where}: set skew= in seconds, or drift= as a fraction"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: set skew= in seconds, or drift= as a fraction")

@@ -70,28 +70,16 @@ class Fault:
 
 
 def path_of(where: str, actor: object) -> str:
-    """Read a path.
-
-    Args:
-        where: The function that received it, for the error.
-        actor: A ref, or a path with or without its first slash.
-
-    Returns:
-        The path within the system, such as `/payment`.
-
-    Raises:
-        TypeError: If it is neither.
-        ValueError: If it is empty.
-    """
+    """Read a path."""
     if isinstance(actor, ActorRef):
         path: str = actor.path
         return path
     if not isinstance(actor, str):
-        msg = f"{where}: an actor must be a ref or a path such as '/payment', got {quoted(actor)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: an actor must be a ref or a path such as '/payment', got {quoted(actor)}"
+        )
     if not actor.strip("/"):
-        msg = f"{where}: the path of an actor must not be empty, got {quoted(actor)}"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: the path of an actor must not be empty, got {quoted(actor)}")
     return actor if actor.startswith("/") else f"/{actor}"
 
 

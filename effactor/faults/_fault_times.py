@@ -9,27 +9,13 @@ from effactor.faults._fault import Anchor
 
 
 def anchor_of(where: str, target: str, **when: float | None) -> Anchor:
-    """Read when a fault happens, of which one argument must tell.
-
-    Args:
-        where: The function that received them, for the error.
-        target: Path of the actor whose events or effects count.
-        when: The arguments of `crash`, or `call`: which of the calls it is.
-
-    Returns:
-        The place.
-
-    Raises:
-        TypeError: If one is not a number.
-        ValueError: If none is given, or several, or one that is out of bounds.
-    """
+    """Read when a fault happens, of which one argument must tell."""
     given = [(name, value) for name, value in when.items() if value is not None]
     if len(given) != 1:
-        msg = (
+        raise ValueError(
             f"{where}: set exactly one of {', '.join(f'{name}=' for name in when)}, "
             f"got {len(given) or 'none'}"
         )
-        raise ValueError(msg)
     [(name, value)] = given
     if name == "at":
         return Anchor("", "time", round(number(where, name, value) * 1e9))

@@ -221,11 +221,10 @@ def partition(
     path, number = "", None
     if event is not None:
         if not isinstance(event, tuple) or len(event) != 2:  # noqa: PLR2004  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise TypeError(
                 "partition: expected actor and number, as in before_event=('/payment', 3), got "
                 f"{quoted(event)}"
             )
-            raise TypeError(msg)
         path, number = path_of("partition", event[0]), event[1]
     anchor = anchor_of(
         "partition",
@@ -293,14 +292,14 @@ def external(function: Callable[..., Any] | str, outcome: Outcome, *, call: int 
         The fault.
     """
     if outcome not in OUTCOMES:
-        msg = f"external: outcome must be one of {', '.join(OUTCOMES)}, got {quoted(outcome)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"external: outcome must be one of {', '.join(OUTCOMES)}, got {quoted(outcome)}"
+        )
     if not callable(function) and not (isinstance(function, str) and function):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = (
+        raise TypeError(
             "external: function must be a function of free_call, or its name, got "
             f"{quoted(function)}"
         )
-        raise TypeError(msg)
     name = function if isinstance(function, str) else called(function)
     return Fault("external", name, anchor_of("external", "", call=call), outcome)
 
@@ -316,8 +315,9 @@ def buggify(site: str, *, call: int = 1) -> Fault:
         The fault.
     """
     if not isinstance(site, str) or not site:  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"buggify: site must be a non-empty string such as 'slow disk', got {quoted(site)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"buggify: site must be a non-empty string such as 'slow disk', got {quoted(site)}"
+        )
     return Fault("buggify", site, anchor_of("buggify", "", call=call), "true")
 
 

@@ -104,11 +104,9 @@ def at_least_one_copy(group: Iterable[Where]) -> Recoverable:
 
 def _paths(where: str, group: Any) -> frozenset[str]:
     if isinstance(group, str) or not isinstance(group, Iterable):
-        msg = f"{where}: group must be a list of refs or paths, got {quoted(group)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: group must be a list of refs or paths, got {quoted(group)}")
     members: list[Any] = list(group)  # pyright: ignore[reportUnknownArgumentType]
     paths = frozenset(path_of(where, member) for member in members)
     if not paths:
-        msg = f"{where}: group must not be empty"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: group must not be empty")
     return paths

@@ -27,34 +27,17 @@ INSTEAD: Final = {
 
 
 def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
-    """Return whether *value* is a flow.
-
-    Args:
-        value: Any object.
-
-    Returns:
-        True for instances of `Flow`.
-    """
+    """Return whether *value* is a flow."""
     return isinstance(value, Flow)
 
 
 def is_agent(value: object) -> bool:
-    """Return whether *value* is an agent's class.
-
-    Args:
-        value: Any object.
-
-    Returns:
-        True for subclasses of `AgentActor`.
-    """
+    """Return whether *value* is an agent's class."""
     return isinstance(value, type) and issubclass(value, AgentActor)
 
 
 def lacks(factory: Any) -> str | None:
     """Say what a call without arguments lacks.
-
-    Args:
-        factory: A class or a function.
 
     Returns:
         The name of its first argument that has no default; None if there is none, or it is unknown.
@@ -72,44 +55,20 @@ def lacks(factory: Any) -> str | None:
 
 
 def a_factory(where: str, value: Any) -> Any:
-    """Return *value* if it makes something without arguments.
-
-    Args:
-        where: The name of the calling function, for the error.
-        value: A class or a function.
-
-    Returns:
-        The value.
-
-    Raises:
-        TypeError: If it needs an argument. The error suggests a fix.
-    """
+    """Return *value* if it makes something without arguments."""
     lacking = lacks(value)
     if lacking is None:
         return value
     name = getattr(value, "__name__", None) or quoted(value)
     makes_none = f" if it makes an agent, or else map({name}) or pure({name})"
-    msg = (
+    raise TypeError(
         f"{where}: {name} needs the argument {lacking!r}, but agents are created without any; "
         f"write lambda: {name}(...){'' if isinstance(value, type) else makes_none}"
     )
-    raise TypeError(msg)
 
 
 def a_flow(where: str, argument: str, value: Any) -> Flow[Any, Any]:
-    """Return *value* if it is a flow.
-
-    Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        value: The value to check.
-
-    Returns:
-        The flow.
-
-    Raises:
-        TypeError: If it is something else. The error suggests a fix.
-    """
+    """Return *value* if it is a flow."""
     if is_flow(value):
         return value
     hint = ""
@@ -117,32 +76,24 @@ def a_flow(where: str, argument: str, value: Any) -> Flow[Any, Any]:
         hint = f"; write agent({value.__name__})"
     elif callable(value):
         hint = f"; write pure({value.__name__ if isinstance(value, type) else 'function'})"
-    msg = f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")
 
 
 def all_flows(where: str, flows: Iterable[Any], least: int = 1) -> tuple[Flow[Any, Any], ...]:
     """Return *flows* if they are flows, and enough.
 
     Args:
-        where: The name of the calling function, for the error.
-        flows: The value to check.
         least: How many there must be.
-
-    Returns:
-        The flows.
-
-    Raises:
-        TypeError: If one is something else, or they come as a collection.
-        ValueError: If there are too few.
     """
     given = tuple(flows)
     if len(given) == 1 and isinstance(given[0], list | tuple):
-        msg = f"{where}: expected flows as separate arguments, got a collection; write *flows"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: expected flows as separate arguments, got a collection; write *flows"
+        )
     if len(given) < least:
-        msg = f"{where}: expected at least {least} flow{'s' if least > 1 else ''}, got {len(given)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: expected at least {least} flow{'s' if least > 1 else ''}, got {len(given)}"
+        )
     return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(given))
 
 
@@ -150,16 +101,7 @@ def a_function(where: str, argument: str, value: Any, result: str) -> Any:
     """Return *value* if it is a function.
 
     Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        value: The value to check.
         result: What it must return, in words.
-
-    Returns:
-        The function.
-
-    Raises:
-        TypeError: If it is something else. The error suggests a fix.
     """
     if callable(value) and not is_agent(value):
         return value
@@ -169,41 +111,27 @@ def a_function(where: str, argument: str, value: Any, result: str) -> Any:
     elif where in INSTEAD and is_agent(value):
         made = f"agent({value.__name__})"
         hint = f"; write {made if where == 'pure' else f'{INSTEAD[where]}({made})'}"
-    msg = f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(
+        f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}{hint}"
+    )
 
 
 def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]], ...]:
-    """Return the pairs of a mapping of types to flows.
-
-    Args:
-        mapping: What `branch` was given.
-
-    Returns:
-        The pairs, in their order.
-
-    Raises:
-        TypeError: If it is not a mapping from types to flows.
-        ValueError: If it is empty.
-    """
+    """Return the pairs of a mapping of types to flows."""
     if not isinstance(mapping, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"branch: mapping must be a dict of types and flows, got {quoted(mapping)}"
-        raise TypeError(msg)
+        raise TypeError(f"branch: mapping must be a dict of types and flows, got {quoted(mapping)}")
     if not mapping:
-        msg = "branch: mapping must not be empty"
-        raise ValueError(msg)
+        raise ValueError("branch: mapping must not be empty")
     pairs: list[tuple[type[Any], Flow[Any, Any]]] = []
     for kind, flow in mapping.items():
         if not isinstance(kind, type):
-            msg = f"branch: the keys of mapping must be types, got {quoted(kind)}"
-            raise TypeError(msg)
+            raise TypeError(f"branch: the keys of mapping must be types, got {quoted(kind)}")
         try:
             isinstance(None, kind)
         except TypeError as error:
-            msg = (
+            raise TypeError(
                 f"branch: the keys of mapping must be types for isinstance, got {quoted(kind)}: "
                 f"{error}"
-            )
-            raise TypeError(msg) from None
+            ) from None
         pairs.append((kind, a_flow("branch", f"mapping[{kind.__name__}]", flow)))
     return tuple(pairs)

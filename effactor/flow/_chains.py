@@ -16,9 +16,6 @@ from effactor.flow._step_table import fields_of
 def before(node: Any) -> Any:
     """Return the flow that a step goes on from.
 
-    Args:
-        node: Any flow.
-
     Returns:
         That flow; None for a beginning.
     """
@@ -32,9 +29,6 @@ def before(node: Any) -> Any:
 def chain_of(flow: Any) -> list[Any]:
     """List the nodes of a flow from its beginning to its last step.
 
-    Args:
-        flow: Any flow.
-
     Returns:
         The nodes; what stands beside the chain is in their other fields.
     """
@@ -46,14 +40,7 @@ def chain_of(flow: Any) -> list[Any]:
 
 
 def inside(node: Any) -> list[tuple[str, Any]]:
-    """List the flows inside one node, except the one that it goes on from.
-
-    Args:
-        node: The node.
-
-    Returns:
-        Each with its place in the written form.
-    """
+    """List the flows inside one node, except the one that it goes on from."""
     found: list[tuple[str, Any]] = []
     for _, kind, value, place in fields_of(node):
         if kind == "flow":
@@ -71,11 +58,6 @@ def inside(node: Any) -> list[tuple[str, Any]]:
 def place_of(place: str, chain: list[Any], index: int) -> str:
     """Say where a step of a chain is.
 
-    Args:
-        place: Where the chain is.
-        chain: The chain.
-        index: Number of the step.
-
     Returns:
         The place; a step that is alone has that of its chain.
     """
@@ -84,9 +66,6 @@ def place_of(place: str, chain: list[Any], index: int) -> str:
 
 def as_read(problem: str) -> list[tuple[bool, int, str]]:
     """Return the key by which problems are sorted in the order of their places.
-
-    Args:
-        problem: A text that begins with a place.
 
     Returns:
         Its parts; numbers count as such.

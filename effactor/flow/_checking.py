@@ -66,23 +66,12 @@ def check(flow: Flow[Any, Any]) -> tuple[Problem, ...]:
 
     Returns:
         The problems, in the order of the steps.
-
-    Raises:
-        TypeError: If *flow* is not a flow.
     """
     return check_written(a_flow("check", "flow", flow), {})
 
 
 def check_written(flow: Flow[Any, Any], places: Mapping[int, str]) -> tuple[Problem, ...]:
-    """Find type errors in a flow that was read from a text.
-
-    Args:
-        flow: The flow.
-        places: Where the steps of the text stand that its nodes were made of, by the nodes' ids.
-
-    Returns:
-        As `check`.
-    """
+    """Find type errors in a flow that was read from a text."""
     return _Checking(places).whole(flow)
 
 

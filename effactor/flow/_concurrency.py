@@ -55,7 +55,6 @@ def broadcast(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
         flow fails with it.
 
     Raises:
-        TypeError: If one is not a flow.
         ValueError: If there are fewer than two flows.
     """
     return Broadcast(all_flows("broadcast", flows, 2))
@@ -93,7 +92,6 @@ def zip_all(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
         fails with it.
 
     Raises:
-        TypeError: If one is not a flow.
         ValueError: If there are fewer than two flows.
     """
     return ZipAll(all_flows("zip_all", flows, 2))
@@ -124,7 +122,6 @@ def race(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
         interrupted at once. To ignore failures, use `first_success`.
 
     Raises:
-        TypeError: If one is not a flow.
         ValueError: If there are fewer than two flows.
     """
     return Race(all_flows("race", flows, 2))
@@ -155,7 +152,6 @@ def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
         fail, it fails with `BranchesFailed`.
 
     Raises:
-        TypeError: If one is not a flow.
         ValueError: If there are fewer than two flows.
     """
     return FirstSuccess(all_flows("first_success", flows, 2))

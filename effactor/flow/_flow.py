@@ -63,9 +63,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             The new flow.
-
-        Raises:
-            TypeError: If *function* cannot be called.
         """
         return nodes.Map(self, arguments.a_function("map", "function", function, "the new output"))
 
@@ -114,9 +111,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow that returns the pair of their outputs. If the input is a pair, each flow gets
             one element; any other input goes to both. (`broadcast` always gives the whole input to
             both.) The first failure interrupts the other flow at once.
-
-        Raises:
-            TypeError: If *other* is not a flow.
         """
         return nodes.Zip(self, arguments.a_flow("zip", "other", other))
 
@@ -131,7 +125,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow that fails with `NoBranch` if the output has none of the types.
 
         Raises:
-            TypeError: If *mapping* is not a mapping of types to flows.
             ValueError: If it is empty.
         """
         return nodes.Branch(self, arguments.cases(mapping))
@@ -176,9 +169,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             The new flow.
-
-        Raises:
-            TypeError: If *handler* cannot be called.
         """
         return nodes.Recover(
             self, arguments.a_function("recover", "handler", handler, "another output")
@@ -192,9 +182,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             The new flow.
-
-        Raises:
-            TypeError: If *handler* is not a flow.
         """
         return nodes.RecoverWith(self, arguments.a_flow("recover_with", "handler", handler))
 
@@ -206,9 +193,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             The new flow.
-
-        Raises:
-            TypeError: If *fallback* is not a flow.
         """
         return nodes.FallbackTo(self, arguments.a_flow("fallback_to", "fallback", fallback))
 
@@ -243,9 +227,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output.
-
-        Raises:
-            TypeError: If *side* is not a flow.
         """
         return nodes.Notify(self, arguments.a_flow("notify", "side", side))
 
@@ -257,9 +238,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output.
-
-        Raises:
-            TypeError: If *side* is not a flow.
         """
         return nodes.Tap(self, arguments.a_flow("tap", "side", side))
 
@@ -271,9 +249,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output, or one that fails with `GuardFailed`.
-
-        Raises:
-            TypeError: If *check* is not a flow.
         """
         return nodes.Guard(self, arguments.a_flow("guard", "check", check))
 
@@ -285,9 +260,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output, or one that fails with `FilterFailed`.
-
-        Raises:
-            TypeError: If *predicate* cannot be called.
         """
         return nodes.Filter(
             self, arguments.a_function("filter", "predicate", predicate, "true or false")
@@ -301,9 +273,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output.
-
-        Raises:
-            TypeError: If *callback* cannot be called.
         """
         return nodes.AndThen(
             self, arguments.a_function("and_then", "callback", callback, "nothing")
@@ -319,7 +288,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow that, after *seconds*, interrupts this one at once and fails with `Timeout`.
 
         Raises:
-            TypeError: If *seconds* is not a number.
             ValueError: If it is negative or not finite.
         """
         return nodes.Timeout(self, number("timeout", "seconds", seconds))
@@ -350,7 +318,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             The new flow.
 
         Raises:
-            TypeError: If *limit* is not a whole number.
             ValueError: If it is less than 1.
         """
         return nodes.Concurrency(self, count("concurrency", "limit", limit))

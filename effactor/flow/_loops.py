@@ -35,7 +35,6 @@ def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I,
         rounds without `Done`, and with TypeError if the body returns anything else.
 
     Raises:
-        TypeError: If *body* is not a flow, or *max_iter* is not a whole number.
         ValueError: If *max_iter* is less than 1.
     """
     return Loop(a_flow("loop", "body", body), count("loop", "max_iter", max_iter))
@@ -92,8 +91,7 @@ def _copied(state: Any) -> Any:
     try:
         return deepcopy(state)
     except Exception as error:
-        msg = (
+        raise TypeError(
             f"loop_with_state: init_state must be a value that can be copied, got {quoted(state)} "
             f"({error}); use a function that returns it"
-        )
-        raise TypeError(msg) from error
+        ) from error

@@ -26,9 +26,6 @@ def to_mermaid(flow: Flow[Any, Any]) -> str:
         The source of a flowchart, from left to right. Agents are round boxes, functions are
         rectangles. Dotted arrows lead to side flows, which do not change the value. The chart has
         at most 200 steps and 10 nested levels; one box replaces the rest.
-
-    Raises:
-        TypeError: If *flow* is not a flow.
     """
     drawing = _Drawing()
     drawing.draw(shape_of(a_flow("to_mermaid", "flow", flow)), 1)

@@ -12,14 +12,7 @@ _DEPTH: Final = 100  # names are made often, and a flow may be thousands of node
 
 
 def name_of(flow: Any) -> str:
-    """Return the name of a flow, from its first step.
-
-    Args:
-        flow: Any flow.
-
-    Returns:
-        Text such as `the flow from Researcher`.
-    """
+    """Return the name of a flow, from its first step."""
     begins = flow
     for _ in range(_DEPTH):
         inner = before(begins) or getattr(begins, "body", None)

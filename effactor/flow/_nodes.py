@@ -27,7 +27,6 @@ class Agent(Flow[I_contra, O_co]):
     __slots__ = ("agent", "time_limit")
 
     def __init__(self, agent: Callable[[], Actor[Any]], time_limit: float | None) -> None:
-        """Store the fields."""
         self.agent: Callable[[], Actor[Any]] = agent
         self.time_limit: float | None = time_limit
 
@@ -39,7 +38,6 @@ class Pure(Flow[I_contra, O_co]):
     __slots__ = ("function",)
 
     def __init__(self, function: Callable[[Any], Any]) -> None:
-        """Store the function."""
         self.function: Callable[[Any], Any] = function
 
 
@@ -50,7 +48,6 @@ class Map(Flow[I_contra, O_co]):
     __slots__ = ("function", "source")
 
     def __init__(self, source: Flow[Any, Any], function: Callable[[Any], Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.function: Callable[[Any], Any] = function
 
@@ -66,7 +63,6 @@ class FlatMap(Flow[I_contra, O_co]):
         first: Flow[Any, Any],
         next: Flow[Any, Any] | Callable[[Any], Any],  # noqa: A002
     ) -> None:
-        """Store the fields."""
         self.first: Flow[Any, Any] = first
         self.next: Flow[Any, Any] | Callable[[Any], Any] = next
 
@@ -78,7 +74,6 @@ class Zip(Flow[I_contra, O_co]):
     __slots__ = ("left", "right")
 
     def __init__(self, left: Flow[Any, Any], right: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.left: Flow[Any, Any] = left
         self.right: Flow[Any, Any] = right
 
@@ -90,7 +85,6 @@ class ZipAll(Flow[I_contra, O_co]):
     __slots__ = ("flows",)
 
     def __init__(self, flows: tuple[Flow[Any, Any], ...]) -> None:
-        """Store the flows."""
         self.flows: tuple[Flow[Any, Any], ...] = flows
 
 
@@ -101,7 +95,6 @@ class Broadcast(Flow[I_contra, O_co]):
     __slots__ = ("flows",)
 
     def __init__(self, flows: tuple[Flow[Any, Any], ...]) -> None:
-        """Store the flows."""
         self.flows: tuple[Flow[Any, Any], ...] = flows
 
 
@@ -112,7 +105,6 @@ class Race(Flow[I_contra, O_co]):
     __slots__ = ("flows",)
 
     def __init__(self, flows: tuple[Flow[Any, Any], ...]) -> None:
-        """Store the flows."""
         self.flows: tuple[Flow[Any, Any], ...] = flows
 
 
@@ -123,7 +115,6 @@ class FirstSuccess(Flow[I_contra, O_co]):
     __slots__ = ("flows",)
 
     def __init__(self, flows: tuple[Flow[Any, Any], ...]) -> None:
-        """Store the flows."""
         self.flows: tuple[Flow[Any, Any], ...] = flows
 
 
@@ -134,7 +125,6 @@ class AtLeast(Flow[I_contra, O_co]):
     __slots__ = ("flows", "needed")
 
     def __init__(self, needed: int, flows: tuple[Flow[Any, Any], ...]) -> None:
-        """Store the fields."""
         self.needed: int = needed
         self.flows: tuple[Flow[Any, Any], ...] = flows
 
@@ -148,7 +138,6 @@ class Branch(Flow[I_contra, O_co]):
     def __init__(
         self, source: Flow[Any, Any], mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...]
     ) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...] = mapping
 
@@ -166,7 +155,6 @@ class BranchOn(Flow[I_contra, O_co]):
         then: Flow[Any, Any],
         otherwise: Flow[Any, Any],
     ) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.predicate: Callable[[Any], Any] = predicate
         self.then: Flow[Any, Any] = then
@@ -180,7 +168,6 @@ class Recover(Flow[I_contra, O_co]):
     __slots__ = ("handler", "source")
 
     def __init__(self, source: Flow[Any, Any], handler: Callable[[Any], Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.handler: Callable[[Any], Any] = handler
 
@@ -192,7 +179,6 @@ class RecoverWith(Flow[I_contra, O_co]):
     __slots__ = ("handler", "source")
 
     def __init__(self, source: Flow[Any, Any], handler: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.handler: Flow[Any, Any] = handler
 
@@ -204,7 +190,6 @@ class FallbackTo(Flow[I_contra, O_co]):
     __slots__ = ("fallback", "source")
 
     def __init__(self, source: Flow[Any, Any], fallback: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.fallback: Flow[Any, Any] = fallback
 
@@ -218,7 +203,6 @@ class DivertTo(Flow[I_contra, O_co]):
     def __init__(
         self, source: Flow[Any, Any], side: Flow[Any, Any], when: Callable[[Any], Any]
     ) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.side: Flow[Any, Any] = side
         self.when: Callable[[Any], Any] = when
@@ -231,7 +215,6 @@ class Notify(Flow[I_contra, O_co]):
     __slots__ = ("side", "source")
 
     def __init__(self, source: Flow[Any, Any], side: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.side: Flow[Any, Any] = side
 
@@ -243,7 +226,6 @@ class Tap(Flow[I_contra, O_co]):
     __slots__ = ("side", "source")
 
     def __init__(self, source: Flow[Any, Any], side: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.side: Flow[Any, Any] = side
 
@@ -255,7 +237,6 @@ class Guard(Flow[I_contra, O_co]):
     __slots__ = ("check", "source")
 
     def __init__(self, source: Flow[Any, Any], check: Flow[Any, Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.check: Flow[Any, Any] = check
 
@@ -267,7 +248,6 @@ class Filter(Flow[I_contra, O_co]):
     __slots__ = ("predicate", "source")
 
     def __init__(self, source: Flow[Any, Any], predicate: Callable[[Any], Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.predicate: Callable[[Any], Any] = predicate
 
@@ -279,7 +259,6 @@ class AndThen(Flow[I_contra, O_co]):
     __slots__ = ("callback", "source")
 
     def __init__(self, source: Flow[Any, Any], callback: Callable[[Any], Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.callback: Callable[[Any], Any] = callback
 
@@ -291,7 +270,6 @@ class Loop(Flow[I_contra, O_co]):
     __slots__ = ("body", "max_iter")
 
     def __init__(self, body: Flow[Any, Any], max_iter: int) -> None:
-        """Store the fields."""
         self.body: Flow[Any, Any] = body
         self.max_iter: int = max_iter
 
@@ -316,7 +294,6 @@ class Timeout(Flow[I_contra, O_co]):
     __slots__ = ("seconds", "source")
 
     def __init__(self, source: Flow[Any, Any], seconds: float) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.seconds: float = seconds
 
@@ -328,7 +305,6 @@ class Retry(Flow[I_contra, O_co]):
     __slots__ = ("schedule", "source")
 
     def __init__(self, source: Flow[Any, Any], schedule: Schedule[Any]) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.schedule: Schedule[Any] = schedule
 
@@ -340,6 +316,5 @@ class Concurrency(Flow[I_contra, O_co]):
     __slots__ = ("limit", "source")
 
     def __init__(self, source: Flow[Any, Any], limit: int) -> None:
-        """Store the fields."""
         self.source: Flow[Any, Any] = source
         self.limit: int = limit

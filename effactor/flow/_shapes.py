@@ -80,14 +80,7 @@ _PARALLEL: Final[dict[type[Any], str]] = {
 
 
 def shape_of(flow: Flow[Any, Any]) -> Shape:
-    """Say what a flow looks like.
-
-    Args:
-        flow: The flow.
-
-    Returns:
-        Its shape. Of very long and very deep ones the rest is left out, and a box says so.
-    """
+    """Say what a flow looks like."""
     return _Sketch().chain(flow, 0)
 
 

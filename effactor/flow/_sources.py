@@ -61,8 +61,5 @@ def pure(function: Callable[[Any], Any]) -> Flow[Any, Any]:
 
     Returns:
         A flow that returns the result of the function, or fails with its exception.
-
-    Raises:
-        TypeError: If *function* cannot be called.
     """
     return Pure(a_function("pure", "function", function, "the output"))

@@ -41,9 +41,6 @@ class Each:
 def of_agent(agent: Any) -> tuple[Any, Any]:
     """Return the types of an agent's input and output.
 
-    Args:
-        agent: The agent's class or factory.
-
     Returns:
         Both types; `Any` for what is not known.
     """
@@ -55,9 +52,6 @@ def of_agent(agent: Any) -> tuple[Any, Any]:
 
 def of_function(function: Any) -> tuple[Any, Any]:
     """Return the types of a function's first argument and of its result.
-
-    Args:
-        function: The function. For a program or an awaitable, the type of its result counts.
 
     Returns:
         Both types; `Any` for what is not known.
@@ -104,10 +98,6 @@ def first_of(kind: Any) -> Any:
 def fits(given: Any, wanted: Any) -> bool:
     """Return whether a value of one type may stand where another is wanted.
 
-    Args:
-        given: The value's type.
-        wanted: The other type, or `Halves`, `Shared` or `Each`.
-
     Returns:
         False only where it certainly may not.
     """
@@ -129,14 +119,7 @@ def fits(given: Any, wanted: Any) -> bool:
 
 
 def named(kind: Any) -> str:
-    """Write a type as people do.
-
-    Args:
-        kind: A type, or one of those above.
-
-    Returns:
-        Text such as `list[str]`.
-    """
+    """Write a type as people do."""
     match kind:
         case Shared(takers):
             return " and ".join(dict.fromkeys(map(named, takers)))

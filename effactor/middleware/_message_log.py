@@ -127,6 +127,7 @@ def _level(given: Any) -> int:
     # A boolean is no level; an unknown name is None.
     if type(found) is not int:
         names = ", ".join(known)
-        msg = f"LoggingMiddleware: level must be a level of logging ({names}), got {quoted(given)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"LoggingMiddleware: level must be a level of logging ({names}), got {quoted(given)}"
+        )
     return found

@@ -39,14 +39,12 @@ class RateLimitMiddleware(Middleware):
             external API. Otherwise each actor has its own limit.
 
     Raises:
-        TypeError: If *rate* or *burst* is not a number.
         ValueError: If *rate* or *burst* is too small, or *on_excess* is unknown.
     """
 
     def __init__(
         self, rate: float, burst: int = 1, on_excess: Excess = "wait", *, shared: bool = False
     ) -> None:
-        """Start with full buckets."""
         _check(rate, burst, on_excess)
         self._interval: float = 1 / rate
         self._slack: float = (burst - 1) / rate

@@ -60,7 +60,6 @@ class RetryMiddleware(Middleware):
             but not when it stops.
 
     Raises:
-        TypeError: If an argument has the wrong type.
         ValueError: If *remember* is below 0.
     """
 

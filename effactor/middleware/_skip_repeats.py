@@ -26,13 +26,9 @@ class SkipRepeats(Middleware):
     Args:
         was_handled: A function of the message id, `def` or `async def`. It returns whether the
             database contains the id. The sender of a skipped message gets the reply None.
-
-    Raises:
-        TypeError: If *was_handled* is not a function.
     """
 
     def __init__(self, was_handled: Callable[[str], Any]) -> None:
-        """Keep the function."""
         a_function("SkipRepeats", "was_handled", was_handled, "whether a message was handled")
         self._was_handled = was_handled
 

@@ -67,8 +67,7 @@ class Timing:
             ValueError: If *percent* is out of range.
         """
         if not 0 <= percent <= 100:  # noqa: PLR2004 - per cent
-            msg = f"percentile: percent must be from 0 to 100, got {quoted(percent)}"
-            raise ValueError(msg)
+            raise ValueError(f"percentile: percent must be from 0 to 100, got {quoted(percent)}")
         wanted = percent / 100 * self.count
         seen = 0
         for bound, count in self.buckets:
@@ -130,10 +129,10 @@ class TimingMiddleware(Middleware):
     """
 
     def __init__(self, keep: int = 1000) -> None:
-        """Start without data."""
         if isinstance(keep, bool) or not isinstance(keep, int) or keep < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"TimingMiddleware: keep must be a whole number of at least 1, got {quoted(keep)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"TimingMiddleware: keep must be a whole number of at least 1, got {quoted(keep)}"
+            )
         self._keep: int = keep
         self._actors: OrderedDict[str, dict[type[Any], _Counts]] = OrderedDict()
 

@@ -9,17 +9,7 @@ from effactor._quoting import quoted
 
 
 def a_ref(where: str, ref: Any, argument: str = "ref", *, wanted: str = "an ActorRef") -> None:
-    """Check that *ref* is an `ActorRef`.
-
-    Args:
-        where: The name of the calling function, for the error.
-        ref: The value to check.
-        argument: The argument's name.
-        wanted: What it may be, in words.
-
-    Raises:
-        TypeError: If the check fails.
-    """
+    """Check that *ref* is an `ActorRef`."""
     # Duck-typed: importing ActorRef here would be a circle, and every operation
     # passes this way.
     if not hasattr(ref, "incarnation"):
@@ -30,8 +20,7 @@ def a_ref(where: str, ref: Any, argument: str = "ref", *, wanted: str = "an Acto
             hint = "; spawn the actor and use the ref that spawn returns"
         elif structure.is_program(ref):
             hint = "; it is a Program: get its result with yield from first"
-        msg = f"{where}: {argument} must be {wanted}, got {quoted(ref)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: {argument} must be {wanted}, got {quoted(ref)}{hint}")
 
 
 def is_callable(target: object) -> bool:
@@ -43,31 +32,19 @@ def check_options(where: str, options: object) -> None:
     """Check the options of a message.
 
     Args:
-        where: The name of the calling function, for the error.
         options: What was given, not None.
-
-    Raises:
-        TypeError: If they are something else.
     """
     # Duck-typed, as `a_ref` is.
     if not hasattr(options, "correlation_id") or isinstance(options, type):
-        msg = f"{where}: options must be SendOptions(...), got {quoted(options)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: options must be SendOptions(...), got {quoted(options)}")
 
 
 def check_stop_mode(where: str, mode: object) -> None:
-    """Check a stop mode.
-
-    Args:
-        where: The name of the calling function, for the error.
-        mode: The value to check.
-
-    Raises:
-        ValueError: If it is none of `"graceful"`, `"current"`, `"now"`.
-    """
+    """Check a stop mode."""
     if mode != "graceful" and mode not in ("current", "now"):  # no set: it may be unhashable
-        msg = f'{where}: mode must be "graceful", "current" or "now", got {quoted(mode)}'
-        raise ValueError(msg)
+        raise ValueError(
+            f'{where}: mode must be "graceful", "current" or "now", got {quoted(mode)}'
+        )
 
 
 def is_name(name: object) -> bool:
@@ -81,34 +58,26 @@ def check_spawn(
     """Check the arguments of `spawn`.
 
     Args:
-        where: The name of the calling function, for the error.
-        actor: What should be a class of actors or a factory.
         name: What should be None or a name.
-        argument: The name of the argument that *actor* is.
-        named: The name of the argument that *name* is.
-
-    Raises:
-        TypeError: If *actor* cannot be called, or *name* is not a string.
-        ValueError: If *name* is empty or contains a slash or `#`.
     """
     # Of a class it is certain already; the other look-up costs as much as the spawn.
     if not isinstance(actor, type) and hasattr(type(actor), "on_receive"):
-        msg = (
+        raise TypeError(
             f"{where}: {argument} must be an actor class or factory, got the "
             f"instance {quoted(actor)}; write {type(actor).__name__}, or lambda: "
             f"{type(actor).__name__}(...)"
         )
-        raise TypeError(msg)
     if not callable(actor):
-        msg = f"{where}: {argument} must be an actor class or factory, got {quoted(actor)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {argument} must be an actor class or factory, got {quoted(actor)}"
+        )
     if name is None or is_name(name):
         return
     hint = ""
     if isinstance(actor, type) and named == "name":
         hint = f"; for an argument of the actor write lambda: {actor.__name__}({quoted(name)})"
     if not isinstance(name, str):
-        msg = f"{where}: {named} must be a string, got {quoted(name)}{hint}"
-        raise TypeError(msg)
-    msg = f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
-    raise ValueError(msg)
+        raise TypeError(f"{where}: {named} must be a string, got {quoted(name)}{hint}")
+    raise ValueError(
+        f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
+    )

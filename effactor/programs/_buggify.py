@@ -33,7 +33,6 @@ def buggify(site: str) -> bool:
         TypeError: If *site* is not a string, or empty.
     """
     if not isinstance(site, str) or not site:  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"buggify: site must be a non-empty string, got {quoted(site)}"
-        raise TypeError(msg)
+        raise TypeError(f"buggify: site must be a non-empty string, got {quoted(site)}")
     decide = decides.get()
     return decide is not None and decide(site)

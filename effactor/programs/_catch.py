@@ -35,7 +35,6 @@ class Recovering(Generic[E, B, E2, F2]):
     def __init__(
         self, classes: tuple[type[Any], ...], handler: Callable[[E], Program[B, E2, F2]]
     ) -> None:
-        """Store the fields."""
         self.classes: tuple[type[Any], ...] = classes
         self.handler: Callable[[E], Program[B, E2, F2]] = handler
 
@@ -55,14 +54,14 @@ class Catching(Generic[E]):
     __slots__ = ("classes",)
 
     def __init__(self, classes: tuple[type[E], ...]) -> None:
-        """Store the classes."""
         self.classes: tuple[type[E], ...] = classes
 
     def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
         """Name the recovery."""
         if not callable(handler):
-            msg = f"catch: handler must be a function that returns a program, got {quoted(handler)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"catch: handler must be a function that returns a program, got {quoted(handler)}"
+            )
         return Recovering(self.classes, handler)
 
 
@@ -130,15 +129,14 @@ def catch(*errors: type[Any]) -> Catching[Any]:
     Returns:
         A function that takes the handler, a function from a failure to a program. It returns a
         function that takes the program.
-
-    Raises:
-        TypeError: If no class is given, or an argument is not a class.
     """
     if not errors:
-        msg = "catch: expected at least one failure class, as in catch(NotFound)(handler)(program)"
-        raise TypeError(msg)
+        raise TypeError(
+            "catch: expected at least one failure class, as in catch(NotFound)(handler)(program)"
+        )
     for error in errors:
         if not isinstance(error, type):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"catch: {quoted(error)} is not a class; write catch(NotFound)(handler)(program)"
-            raise TypeError(msg)
+            raise TypeError(
+                f"catch: {quoted(error)} is not a class; write catch(NotFound)(handler)(program)"
+            )
     return Catching(errors)

@@ -39,9 +39,6 @@ def from_result(result: Result[A, E]) -> Program[A, E]:
 
     Returns:
         A program that returns the result, or fails with the failure.
-
-    Raises:
-        TypeError: If *result* is no `Result`.
     """
     return _program("from_result: result must be", result)
 
@@ -61,15 +58,13 @@ def from_maybe(maybe: Maybe[A], error: Any = None) -> Program[A, Any]:
 
     Returns:
         A program that returns the value, or fails with *error*.
-
-    Raises:
-        TypeError: If *maybe* is no `Maybe`.
     """
     if isinstance(maybe, Some):
         return Pure(maybe.unwrap())
     if not isinstance(maybe, Maybe):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"from_maybe: maybe must be a Some or Nothing of returns, got {quoted(maybe)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"from_maybe: maybe must be a Some or Nothing of returns, got {quoted(maybe)}"
+        )
     return Fail(error)
 
 
@@ -85,19 +80,15 @@ def from_io_result(io_result: IOResult[A, E]) -> Program[A, E]:
 
     Returns:
         A program that returns the result, or fails with the failure.
-
-    Raises:
-        TypeError: If *io_result* is no `IOResult`.
     """
     from returns.io import IO, IOResult
     from returns.unsafe import unsafe_perform_io
 
     if not isinstance(io_result, IOResult):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = (
+        raise TypeError(
             "from_io_result: io_result must be an IOSuccess or IOFailure of returns, "
             f"got {quoted(io_result)}"
         )
-        raise TypeError(msg)
     # "Unsafe" takes off the mark; the I/O was performed when the container was made.
     return from_result(unsafe_perform_io(IO.from_ioresult(io_result)))
 
@@ -108,7 +99,6 @@ class ResultOf(structure.FunctionValue):
     __slots__ = ("function",)
 
     def __init__(self, function: Callable[[Any], Result[Any, Any]]) -> None:
-        """Store the function."""
         self.function: Callable[[Any], Result[Any, Any]] = function
 
     def __call__(self, answer: Any) -> Program[Any, Any]:
@@ -121,5 +111,4 @@ def _program(demand: str, result: Result[A, E]) -> Program[A, E]:
         return Pure(result.unwrap())
     if isinstance(result, Failure):
         return Fail(result.failure())
-    msg = f"{demand} a Success or Failure of returns, got {quoted(result)}"
-    raise TypeError(msg)
+    raise TypeError(f"{demand} a Success or Failure of returns, got {quoted(result)}")

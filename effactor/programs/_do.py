@@ -44,9 +44,6 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
 
     Returns:
         A function with the same parameters that returns a `Program[A, E, F]`.
-
-    Raises:
-        TypeError: If *function* is not a generator function.
     """
     generator_function: Callable[..., Any] = function
     if not inspect.isgeneratorfunction(generator_function):
@@ -56,8 +53,7 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
             if inspect.iscoroutinefunction(generator_function)
             else 'not a generator function: it needs at least one "yield from"'
         )
-        msg = f"@program: {name} is {kind}"
-        raise TypeError(msg)
+        raise TypeError(f"@program: {name} is {kind}")
     body = _Body(generator_function)
 
     @functools.wraps(function)
@@ -86,11 +82,10 @@ class _Body:
     def __reduce__(self) -> tuple[Any, ...]:
         module, qualname = self.function.__module__, self.function.__qualname__
         if _find(sys.modules[module], qualname) is not self:
-            msg = (
+            raise TypeError(
                 f"cannot pickle the program {qualname}: it is not importable as "
                 f"{module}.{qualname}; define it at module level"
             )
-            raise TypeError(msg)
         return _load, (module, qualname)
 
 

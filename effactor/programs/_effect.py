@@ -66,7 +66,6 @@ class Perform(Program[R_co, Never, F_co]):
     __slots__ = ("effect",)
 
     def __init__(self, effect: Any) -> None:
-        """Store the effect."""
         self.effect: Any = effect
 
 
@@ -83,9 +82,6 @@ def perform(effect: object) -> Program[Any, Any, Any]:
     Returns:
         A program that returns the result of the effect's handler. An operation is a program
         already, and is returned as it is.
-
-    Raises:
-        TypeError: If *effect* is neither an `Effect` nor an `Operation`.
     """
     if not isinstance(effect, Effect):
         if isinstance(effect, Operation):

@@ -38,7 +38,6 @@ class Sleep(Operation[None]):
     __slots__ = ("seconds",)
 
     def __init__(self, seconds: float) -> None:
-        """Keep the duration, in seconds."""
         self.seconds: float = seconds
 
     @override
@@ -103,7 +102,6 @@ class Log(Operation[None]):
     __slots__ = ("fields", "level", "text")
 
     def __init__(self, level: LogLevel, text: str, fields: dict[str, object]) -> None:
-        """Store the fields."""
         self.level = level
         self.text: str = text
         self.fields: dict[str, object] = fields
@@ -131,7 +129,6 @@ class Call(Operation[R_co]):
     def __init__(
         self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> None:
-        """Store the fields."""
         self.function: Callable[..., Any] = function
         self.args: tuple[Any, ...] = args
         self.kwargs: dict[str, Any] = kwargs
@@ -153,7 +150,6 @@ def free_sleep(duration: float) -> Program[None]:
         A program that returns None after this time.
 
     Raises:
-        TypeError: If *duration* is not a number.
         ValueError: If it is negative or not finite.
     """
     return Sleep(number("free_sleep", "duration", duration))
@@ -203,8 +199,9 @@ def free_log(level: LogLevel, text: str, **fields: object) -> Program[None]:
         ValueError: If *level* is none of these.
     """
     if level not in get_args(LogLevel):
-        msg = f"free_log: level must be one of {', '.join(get_args(LogLevel))}, got {quoted(level)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"free_log: level must be one of {', '.join(get_args(LogLevel))}, got {quoted(level)}"
+        )
     return Log(level, text, fields)
 
 
@@ -230,12 +227,8 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
     Returns:
         A program that returns the result of the function. An exception is a defect;
         `.refine(OSError)` turns it into a failure.
-
-    Raises:
-        TypeError: If *function* cannot be called.
     """
     if not callable(function):
         hint = " (give the function and its arguments, not the result of calling it)"
-        msg = f"free_call: function must be callable, got {quoted(function)}{hint}"
-        raise TypeError(msg)
+        raise TypeError(f"free_call: function must be callable, got {quoted(function)}{hint}")
     return Call(function, args, kwargs)

@@ -168,9 +168,6 @@ def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFai
         and waits for their end. It fails with `BranchesFailed` when all programs have failed. If a
         program raises a defect, the others are interrupted at once and the whole program raises the
         defect.
-
-    Raises:
-        TypeError: If no program is given, or an argument is not a program.
     """
     check_programs("first_success", programs)
     return FirstSuccess(programs)

@@ -25,7 +25,6 @@ class Fiber(Generic[A_co, E_co]):
     __slots__ = ("binding", "name")
 
     def __init__(self, name: str, binding: Any) -> None:
-        """Store the fields. Only interpreters make fibers."""
         self.name: str = name
         self.binding: Any = binding
 
@@ -61,10 +60,9 @@ class Fiber(Generic[A_co, E_co]):
 
     @override
     def __reduce__(self) -> Never:
-        msg = (
+        raise TypeError(
             f"{self!r} cannot be pickled, because it runs in this process; send its result instead"
         )
-        raise TypeError(msg)
 
 
 @final
@@ -74,7 +72,6 @@ class Fork(Program[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Program[Any, Any, Any]) -> None:
-        """Store the source."""
         self.source: Program[Any, Any, Any] = source
 
 
@@ -85,7 +82,6 @@ class JoinFiber(InternalOperation[A_co, E_co]):
     __slots__ = ("fiber",)
 
     def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        """Store the fiber."""
         self.fiber: Fiber[Any, Any] = fiber
 
     @override
@@ -100,7 +96,6 @@ class WaitFiber(InternalOperation[A_co]):
     __slots__ = ("fiber",)
 
     def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        """Store the fiber."""
         self.fiber: Fiber[Any, Any] = fiber
 
     @override
@@ -115,7 +110,6 @@ class InterruptFiber(InternalOperation[A_co]):
     __slots__ = ("fiber",)
 
     def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        """Store the fiber."""
         self.fiber: Fiber[Any, Any] = fiber
 
     @override

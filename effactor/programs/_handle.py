@@ -201,11 +201,10 @@ def handle(*entries: Any) -> Any:
         one: Handler[Any, Any] = Handler("handle", effect_class("handle", entries[0]))
         return one
     if not entries:
-        msg = (
+        raise TypeError(
             "handle: expected at least one effect, as in handle(Sql)(function)(program) or "
             "handle(on(Sql)(function), on(Llm)(function))(program)"
         )
-        raise TypeError(msg)
     table: dict[type[Any], Callable[[Any], Any]] = {}
     for number, entry in enumerate(entries, start=1):
         for effect, function in _entry(number, entry).table:

@@ -46,17 +46,7 @@ class Shared(structure.FunctionValue):
         raise NotImplementedError
 
     def joined(self, other: Any) -> Shared:
-        """Combine two functions.
-
-        Args:
-            other: A function of the same class.
-
-        Returns:
-            A function that handles the effects of both.
-
-        Raises:
-            TypeError: If one of them handles all effects of the other.
-        """
+        """Combine two functions."""
         raise NotImplementedError
 
 
@@ -142,16 +132,16 @@ def _answering(where: str, effect: type[Any], function: Any) -> Callable[[Any], 
     """Return *function* if it can be a handler of *effect*."""
     name = effect.__name__
     if structure.is_program(function) or not callable(function):
-        msg = f"{where}: function must take a {name} and return its result, got {quoted(function)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: function must take a {name} and return its result, got {quoted(function)}"
+        )
     called = function if inspect.isroutine(function) else getattr(function, "__call__", None)  # noqa: B004 - its kind is asked for, not whether it is there
     if inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(called):
         own = structure.function_name(function)
-        msg = (
+        raise TypeError(
             f"{where}: the function for {name} must be a plain function, got a coroutine "
             f"function: write lambda effect: free_call({own}, effect)"
         )
-        raise TypeError(msg)
     if issubclass(effect, Operation) and inspect.isgeneratorfunction(function):
         own = structure.function_name(function)
         raise TypeError(
@@ -178,18 +168,7 @@ def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, A
 
 
 def effect_class(where: str, effect: Any) -> type[Any]:
-    """Return *effect* if it is a class of effects.
-
-    Args:
-        where: The name of the calling function, for the error.
-        effect: The value to check.
-
-    Returns:
-        The class.
-
-    Raises:
-        TypeError: If the check fails.
-    """
+    """Return *effect* if it is a class of effects."""
     if not is_effect_class(effect):
         hint = " (use a class, such as Ask for free_ask)" if inspect.isfunction(effect) else ""
         if isinstance(effect, Effect | Operation):

@@ -42,7 +42,6 @@ class Stop(Operation[None]):
     __slots__ = ("mode", "ref")
 
     def __init__(self, ref: ActorRef[Any], mode: StopManner) -> None:
-        """Store the fields."""
         self.ref: ActorRef[Any] = ref
         self.mode: StopManner = mode
 
@@ -64,7 +63,6 @@ class Join(Operation[None]):
     __slots__ = ("ref",)
 
     def __init__(self, ref: ActorRef[Any]) -> None:
-        """Store the ref."""
         self.ref: ActorRef[Any] = ref
 
     @override
@@ -85,7 +83,6 @@ class Watch(Operation[None]):
     __slots__ = ("ref",)
 
     def __init__(self, ref: ActorRef[Any]) -> None:
-        """Store the ref."""
         self.ref: ActorRef[Any] = ref
 
     @override
@@ -106,7 +103,6 @@ class Unwatch(Operation[None]):
     __slots__ = ("ref",)
 
     def __init__(self, ref: ActorRef[Any]) -> None:
-        """Store the ref."""
         self.ref: ActorRef[Any] = ref
 
     @override
@@ -131,7 +127,6 @@ class Spawn(Operation[R_co]):
     def __init__(
         self, actor: Callable[[], Actor[Any]], name: str | None, props: Props = DEFAULT
     ) -> None:
-        """Store the fields."""
         self.actor: Callable[[], Actor[Any]] = actor
         self.name: str | None = name
         self.props: Props = props
@@ -155,7 +150,6 @@ class Lookup(Operation[R_co, E_co]):
     __slots__ = ("path",)
 
     def __init__(self, path: str) -> None:
-        """Store the path."""
         self.path: str = path
 
     @override
@@ -190,7 +184,6 @@ def free_stop(ref: ActorRef[Any], mode: StopManner = "graceful") -> Program[None
         actor belongs to another system.
 
     Raises:
-        TypeError: If *ref* is not an `ActorRef`.
         ValueError: If *mode* is unknown.
     """
     a_ref("free_stop", ref)
@@ -207,9 +200,6 @@ def free_join(ref: ActorRef[Any]) -> Program[None]:
     Returns:
         A program that returns None after the actor's `on_stopped`. It raises `RuntimeError` if the
         actor belongs to another system.
-
-    Raises:
-        TypeError: If *ref* is not an `ActorRef`.
     """
     a_ref("free_join", ref)
     return Join(ref)
@@ -230,9 +220,6 @@ def free_watch(ref: ActorRef[Any]) -> Program[None]:
         A program that returns None at once. It raises `RuntimeError` outside of an actor (use
         `free_join` there), `ValueError` if *ref* is the actor itself, and `TypeError` if the actor
         has no handler for `Terminated`.
-
-    Raises:
-        TypeError: If *ref* is not an `ActorRef`.
     """
     a_ref("free_watch", ref)
     return Watch(ref)
@@ -247,9 +234,6 @@ def free_unwatch(ref: ActorRef[Any]) -> Program[None]:
     Returns:
         A program that returns None. A `Terminated` that is already in the mailbox is not handled
         either, unless it was stashed.
-
-    Raises:
-        TypeError: If *ref* is not an `ActorRef`.
     """
     a_ref("free_unwatch", ref)
     return Unwatch(ref)
@@ -295,8 +279,7 @@ def free_lookup(path: str) -> Program[ActorRef[Any], ActorNotFound]:
     """
     is_text = isinstance(path, str)  # pyright: ignore[reportUnnecessaryIsInstance]
     if not is_text or not (path.startswith("/") or remote_address(path)):
-        msg = f"free_lookup: path must look like '/shop/till', got {quoted(path)}"
-        raise ValueError(msg)
+        raise ValueError(f"free_lookup: path must look like '/shop/till', got {quoted(path)}")
     return Lookup(path)
 
 

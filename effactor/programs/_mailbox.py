@@ -46,7 +46,6 @@ class Become(Operation[A_co]):
     __slots__ = ("handlers",)
 
     def __init__(self, handlers: tuple[Callable[[Any], Any], ...]) -> None:
-        """Store the handlers."""
         self.handlers: tuple[Callable[[Any], Any], ...] = handlers
 
     @override

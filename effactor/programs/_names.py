@@ -14,14 +14,7 @@ _WORDS: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 
 
 def name_of(program: Any) -> str:
-    """Return the name of a program: from `named` or its do-block, else its innermost operation.
-
-    Args:
-        program: Any program.
-
-    Returns:
-        Text without slashes, such as `checkout`.
-    """
+    """Return the name of a program: from `named` or its do-block, else its innermost operation."""
     for _ in range(_DEPTH):
         if isinstance(program, Named):
             return program.name.replace("/", "|")

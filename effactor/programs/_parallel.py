@@ -52,7 +52,6 @@ class Zip(Program[A_co, E_co, F_co]):
     __slots__ = ("programs",)
 
     def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        """Store the programs."""
         self.programs: tuple[Program[Any, Any, Any], ...] = programs
 
 
@@ -65,7 +64,6 @@ class Gather(Program[A_co, E_co, F_co]):
     def __init__(
         self, programs: tuple[Program[Any, Any, Any], ...], concurrency: int | None, mode: Mode
     ) -> None:
-        """Store the fields."""
         self.programs: tuple[Program[Any, Any, Any], ...] = programs
         self.concurrency: int | None = concurrency
         self.mode: Mode = mode
@@ -84,7 +82,6 @@ class Traverse(Program[A_co, E_co, F_co]):
         concurrency: int | None,
         mode: Mode,
     ) -> None:
-        """Store the fields."""
         self.items: tuple[Any, ...] = items
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
         self.concurrency: int | None = concurrency
@@ -98,7 +95,6 @@ class Race(Program[A_co, E_co, F_co]):
     __slots__ = ("programs",)
 
     def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        """Store the programs."""
         self.programs: tuple[Program[Any, Any, Any], ...] = programs
 
 
@@ -109,7 +105,6 @@ class FirstSuccess(Program[A_co, E_co, F_co]):
     __slots__ = ("programs",)
 
     def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        """Store the programs."""
         self.programs: tuple[Program[Any, Any, Any], ...] = programs
 
 
@@ -120,7 +115,6 @@ class AtLeast(Program[A_co, E_co, F_co]):
     __slots__ = ("needed", "programs")
 
     def __init__(self, needed: int, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        """Store the fields."""
         self.needed: int = needed
         self.programs: tuple[Program[Any, Any, Any], ...] = programs
 
@@ -137,69 +131,37 @@ class Forever(InternalOperation[Never]):
 
 
 def check_programs(where: str, programs: tuple[Any, ...]) -> None:
-    """Check that the arguments are programs.
-
-    Args:
-        where: The name of the calling function, for the error.
-        programs: The value to check.
-
-    Raises:
-        TypeError: If no program is given, or an argument is not a program.
-    """
+    """Check that the arguments are programs."""
     if not programs:
-        msg = f"{where}: expected at least one program"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: expected at least one program")
     if isinstance(programs[0], list | tuple):
-        msg = f"{where}: expected programs as separate arguments, got a collection; write *programs"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: expected programs as separate arguments, got a collection; write *programs"
+        )
     structure.all_programs(where, "programs", programs)
 
 
 def collected(where: str, argument: str, values: Any) -> tuple[Any, ...]:
-    """Return the values of an iterable.
-
-    Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        values: The value to check.
-
-    Returns:
-        The values.
-
-    Raises:
-        TypeError: If it is not an iterable, or a single program.
-    """
+    """Return the values of an iterable."""
     if structure.is_program(values):
         hint = f"write {where}([p, q])" if argument == "programs" else "put it into a list"
-        msg = f"{where}: {argument} must be an iterable, got one Program; {hint}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: {argument} must be an iterable, got one Program; {hint}")
     try:
         iterator = iter(values)
     except TypeError:
-        msg = f"{where}: {argument} must be an iterable, got {quoted(values)}"
-        raise TypeError(msg) from None
+        raise TypeError(f"{where}: {argument} must be an iterable, got {quoted(values)}") from None
     return tuple(iterator)
 
 
 def check_concurrency(where: str, concurrency: object) -> None:
-    """Check the argument `concurrency`.
-
-    Args:
-        where: The name of the calling function, for the error.
-        concurrency: The value to check.
-
-    Raises:
-        TypeError: If it is neither None nor an integer.
-        ValueError: If it is less than 1.
-    """
+    """Check the argument `concurrency`."""
     if concurrency is not None:
         count(where, "concurrency", concurrency, hint="; use None for no limit")
 
 
 def _check_mode(where: str, mode: object) -> None:
     if mode not in ("fail_fast", "collect"):  # no set: it may be unhashable
-        msg = f'{where}: mode must be "fail_fast" or "collect", got {quoted(mode)}'
-        raise ValueError(msg)
+        raise ValueError(f'{where}: mode must be "fail_fast" or "collect", got {quoted(mode)}')
 
 
 @overload
@@ -234,7 +196,6 @@ def gather(
         A program that returns the list.
 
     Raises:
-        TypeError: If *programs* are not programs, or *concurrency* is not an integer.
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
     made = collected("gather", "programs", programs)
@@ -279,8 +240,6 @@ def traverse(
         A program that returns the list, in the order of the items.
 
     Raises:
-        TypeError: If *items* is not an iterable, *function* is not a function, or *concurrency* is
-            not an integer.
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
     made = collected("traverse", "items", items)

@@ -107,9 +107,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         Returns:
             A program that returns the new result or fails with the failure. If the function returns
             anything else, the program raises TypeError.
-
-        Raises:
-            TypeError: If *function* is not a function.
         """
         structure.a_function("bind_result", "function", function, "a Result")
         return FlatMap(self, ResultOf(function))
@@ -149,9 +146,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program that returns the result of the function.
-
-        Raises:
-            TypeError: If *container* is not a program.
         """
         return FlatMap(self, Applied(container))
 
@@ -215,9 +209,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program that returns the result of this program or of *other*.
-
-        Raises:
-            TypeError: If *other* is not a program.
         """
         return Lash(self, Always(structure.a_program("or_else", "other", other)))
 
@@ -295,9 +286,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program with the same result.
-
-        Raises:
-            TypeError: If *finalizer* is not a program.
         """
         return OnInterrupt(self, structure.a_program("on_interrupt", "finalizer", finalizer))
 
@@ -321,7 +309,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             its finalisers have run, and fails with `Timeout`.
 
         Raises:
-            TypeError: If *seconds* is not a number.
             ValueError: If it is negative or not finite.
         """
         return TimedOut(self, number("timeout", "seconds", seconds))
@@ -341,7 +328,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             A program with the same result, or one that fails with `Timeout`.
 
         Raises:
-            TypeError: If *seconds* is not a number.
             ValueError: If it is negative or not finite.
         """
         return Deadline(self, number("deadline", "seconds", seconds))
@@ -371,7 +357,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             failure.
 
         Raises:
-            TypeError: If *schedule* is neither a schedule nor a whole number.
             ValueError: If it is a negative number.
         """
         return Retry(self, retries.checked_schedule("retry", schedule))
@@ -387,7 +372,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             A program that returns the last result, or fails with the first failure.
 
         Raises:
-            TypeError: If *schedule* is neither a schedule nor a whole number.
             ValueError: If it is a negative number.
         """
         return Repeat(self, retries.checked_schedule("repeat", schedule))
@@ -402,7 +386,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             A program with the same result.
 
         Raises:
-            TypeError: If *seconds* is not a number.
             ValueError: If it is negative or not finite.
         """
         return Delayed(self, number("delayed", "seconds", seconds))
@@ -428,15 +411,14 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             A program with the same behaviour.
 
         Raises:
-            TypeError: If the name is not a string.
             ValueError: If it is empty.
         """
         if not isinstance(name, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f'named: name must be a string, as in named("checkout"), got {quoted(name)}'
-            raise TypeError(msg)
+            raise TypeError(
+                f'named: name must be a string, as in named("checkout"), got {quoted(name)}'
+            )
         if not name:
-            msg = "named: name must not be empty"
-            raise ValueError(msg)
+            raise ValueError("named: name must not be empty")
         return Named(self, name)
 
     # `Any` where nothing is known, not `Never`: else `Fold.collect` and the like find no
@@ -461,11 +443,10 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
 
     def __bool__(self) -> bool:
         """Raise TypeError, because the result is unknown before the program runs."""
-        msg = (
+        raise TypeError(
             "a Program has no truth value before it runs: "
             'get its result first, as in "if (yield from program):"'
         )
-        raise TypeError(msg)
 
     def __iter__(self) -> Generator[Step[E_co, F_co], Any, A_co]:
         """Support `result = yield from program` in a do-block."""
@@ -476,11 +457,10 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         """Raise TypeError, because a program is not awaitable."""
         # Being awaitable for the type checker has a second use: mypy's
         # unused-awaitable then reports a program that was made and dropped.
-        msg = (
+        raise TypeError(
             "a Program is a value and does nothing by itself: "
             'use "yield from" inside @program, or "await system.run_free(...)"'
         )
-        raise TypeError(msg)
 
     @override
     def __repr__(self) -> str:
@@ -519,7 +499,6 @@ class Pure(Program[A_co]):
     __slots__ = ("value",)
 
     def __init__(self, value: A_co) -> None:
-        """Store the result."""
         self.value: A_co = value
 
 
@@ -530,7 +509,6 @@ class Fail(Program[Never, E_co]):
     __slots__ = ("error",)
 
     def __init__(self, error: E_co) -> None:
-        """Store the failure."""
         self.error: E_co = error
 
 
@@ -544,7 +522,6 @@ class FlatMap(Program[A_co, E_co, F_co]):
     def __init__(
         self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
     ) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
 
@@ -556,7 +533,6 @@ class Map(Program[A_co, E_co, F_co]):
     __slots__ = ("function", "source")
 
     def __init__(self, source: Program[Any, Any, Any], function: Callable[[Any], Any]) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.function: Callable[[Any], Any] = function
 
@@ -570,7 +546,6 @@ class Lash(Program[A_co, E_co, F_co]):
     def __init__(
         self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
     ) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
 
@@ -587,7 +562,6 @@ class Catch(Program[A_co, E_co, F_co]):
         classes: tuple[type[Any], ...],
         function: Callable[[Any], Program[Any, Any, Any]],
     ) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.classes: tuple[type[Any], ...] = classes
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
@@ -600,7 +574,6 @@ class Attempt(Program[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Program[Any, Any, Any]) -> None:
-        """Store the source."""
         self.source: Program[Any, Any, Any] = source
 
 
@@ -611,7 +584,6 @@ class ExitOf(Program[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Program[Any, Any, Any]) -> None:
-        """Store the source."""
         self.source: Program[Any, Any, Any] = source
 
 
@@ -624,7 +596,6 @@ class Refine(Program[A_co, E_co, F_co]):
     def __init__(
         self, source: Program[Any, Any, Any], classes: tuple[type[BaseException], ...]
     ) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.classes: tuple[type[BaseException], ...] = classes
 
@@ -636,7 +607,6 @@ class Named(Program[A_co, E_co, F_co]):
     __slots__ = ("name", "source")
 
     def __init__(self, source: Program[Any, Any, Any], name: str) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.name: str = name
 
@@ -652,7 +622,6 @@ class Handle(Program[A_co, E_co, F_co]):
         source: Program[Any, Any, Any],
         table: tuple[tuple[type[Any], Callable[[Any], Any]], ...],
     ) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.table: tuple[tuple[type[Any], Callable[[Any], Any]], ...] = table
 
@@ -686,7 +655,6 @@ class Block(Program[A_co, E_co, F_co]):
         args: tuple[Any, ...],
         kwargs: dict[str, Any],
     ) -> None:
-        """Store the fields."""
         self.function: Callable[..., Generator[Any, Any, Any]] = function
         self.args: tuple[Any, ...] = args
         self.kwargs: dict[str, Any] = kwargs
@@ -702,7 +670,6 @@ class Always(structure.FunctionValue):
     __slots__ = ("program",)
 
     def __init__(self, program: Program[Any, Any, Any]) -> None:
-        """Store the program."""
         self.program: Program[Any, Any, Any] = structure.a_program("then", "following", program)
 
     def __call__(self, _answer: object) -> Program[Any, Any, Any]:
@@ -716,7 +683,6 @@ class Tap(structure.FunctionValue):
     __slots__ = ("function",)
 
     def __init__(self, function: Callable[[Any], Program[Any, Any, Any]]) -> None:
-        """Store the function."""
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
 
     def __call__(self, answer: Any) -> Program[Any, Any, Any]:
@@ -730,7 +696,6 @@ class FailWith(structure.FunctionValue):
     __slots__ = ("function",)
 
     def __init__(self, function: Callable[[Any], Any]) -> None:
-        """Store the function."""
         self.function: Callable[[Any], Any] = function
 
     def __call__(self, failure: Any) -> Program[Any, Any, Any]:

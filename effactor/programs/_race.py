@@ -169,9 +169,6 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
         A program that ends with the result, failure or defect of the program that ended first. It
         first interrupts the others and waits for their end. To ignore failures, use
         `first_success`.
-
-    Raises:
-        TypeError: If no program is given, or an argument is not a program.
     """
     check_programs("race", programs)
     return Race(programs)

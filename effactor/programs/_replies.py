@@ -76,7 +76,6 @@ class NextReply(Operation[R_co, E_co]):
     __slots__ = ("replies",)
 
     def __init__(self, replies: Replies[Any, Any]) -> None:
-        """Store the stream."""
         self.replies: Replies[Any, Any] = replies
 
     @override
@@ -91,7 +90,6 @@ class CloseReplies(Operation[None]):
     __slots__ = ("replies",)
 
     def __init__(self, replies: Replies[Any, Any]) -> None:
-        """Store the stream."""
         self.replies: Replies[Any, Any] = replies
 
     @override
@@ -115,7 +113,6 @@ class Replies(Generic[T_co, E_co]):
     __slots__ = ("message", "ref", "stream")
 
     def __init__(self, ref: ActorRef[Any], message: Any, stream: Any) -> None:
-        """Store the fields."""
         self.ref: ActorRef[Any] = ref
         self.message: Any = message
         self.stream: Any = stream
@@ -177,8 +174,9 @@ class Replies(Generic[T_co, E_co]):
 
     @override
     def __reduce__(self) -> Never:
-        msg = f"{self!r} cannot be pickled, because it runs in this process; send its items instead"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{self!r} cannot be pickled, because it runs in this process; send its items instead"
+        )
 
 
 @overload

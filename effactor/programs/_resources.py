@@ -33,7 +33,6 @@ class Ensure(Program[A_co, E_co, F_co]):
     __slots__ = ("finalizer", "source")
 
     def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.finalizer: Program[Any, Any, Any] = finalizer
 
@@ -45,7 +44,6 @@ class OnInterrupt(Program[A_co, E_co, F_co]):
     __slots__ = ("finalizer", "source")
 
     def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.finalizer: Program[Any, Any, Any] = finalizer
 
@@ -57,7 +55,6 @@ class Uninterruptible(Program[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Program[Any, Any, Any]) -> None:
-        """Store the source."""
         self.source: Program[Any, Any, Any] = source
 
 
@@ -78,7 +75,6 @@ class Bracket(Program[A_co, E_co, F_co]):
         release: Callable[[Any], Program[Any, Any, Any]],
         interruptible: bool = False,  # noqa: FBT001, FBT002 - a node's field
     ) -> None:
-        """Store the fields."""
         self.acquire: Program[Any, Any, Any] = acquire
         self.use: Callable[[Any], Program[Any, Any, Any]] = use
         self.release: Callable[[Any], Program[Any, Any, Any]] = release
@@ -92,7 +88,6 @@ class Scoped(Program[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Program[Any, Any, Any]) -> None:
-        """Store the source."""
         self.source: Program[Any, Any, Any] = source
 
 
@@ -105,7 +100,6 @@ class AcquireRelease(Composite[A_co, E_co, F_co]):
     def __init__(
         self, acquire: Program[Any, Any, Any], release: Callable[[Any], Program[Any, Any, Any]]
     ) -> None:
-        """Store the fields."""
         self.acquire: Program[Any, Any, Any] = acquire
         self.release: Callable[[Any], Program[Any, Any, Any]] = release
 
@@ -121,7 +115,6 @@ class Releasing(structure.FunctionValue):
     __slots__ = ("release",)
 
     def __init__(self, release: Callable[[Any], Program[Any, Any, Any]]) -> None:
-        """Store the function."""
         self.release: Callable[[Any], Program[Any, Any, Any]] = release
 
     def __call__(self, resource: Any) -> Program[Any, Any, Any]:
@@ -136,7 +129,6 @@ class Finalize(InternalOperation[A_co]):
     __slots__ = ("finalizer", "value")
 
     def __init__(self, value: Any, finalizer: Program[Any, Any, Any]) -> None:
-        """Store the fields."""
         self.value: Any = value
         self.finalizer: Program[Any, Any, Any] = finalizer
 
@@ -212,9 +204,6 @@ def scoped(program: Program[A, E, F]) -> Program[A, E, F]:
 
     Returns:
         A program with the same result, which ends after its scope.
-
-    Raises:
-        TypeError: If *program* is not a program.
     """
     return Scoped(structure.a_program("scoped", "program", program))
 
@@ -240,9 +229,6 @@ def acquire_release(
 
     Returns:
         A program that returns the resource.
-
-    Raises:
-        TypeError: If *acquire* is not a program, or *release* is not a function.
     """
     source = structure.a_program("acquire_release", "acquire", acquire)
     structure.a_function(

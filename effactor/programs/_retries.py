@@ -44,7 +44,6 @@ class Retry(Composite[A_co, E_co, F_co]):
     __slots__ = ("schedule", "source")
 
     def __init__(self, source: Program[Any, Any, Any], schedule: Schedule[Any]) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.schedule: Schedule[Any] = schedule
 
@@ -60,7 +59,6 @@ class Repeat(Composite[A_co, E_co, F_co]):
     __slots__ = ("schedule", "source")
 
     def __init__(self, source: Program[Any, Any, Any], schedule: Schedule[Any]) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.schedule: Schedule[Any] = schedule
 
@@ -76,7 +74,6 @@ class Delayed(Composite[A_co, E_co, F_co]):
     __slots__ = ("seconds", "source")
 
     def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.seconds: float = seconds
 
@@ -92,7 +89,6 @@ class Every(Composite[Never, E_co, F_co]):
     __slots__ = ("seconds", "source")
 
     def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.seconds: float = seconds
 
@@ -121,10 +117,8 @@ class _Rounds:
         """Prepare.
 
         Args:
-            schedule: Asked after each round.
             one: Makes the program of one round, which calls the function it is given
                 with what the schedule is to see.
-            last: Makes the program for when the schedule is over, of the same.
         """
         self._schedule: Schedule[Any] = schedule
         self._round: Callable[..., Program[Any, Any, Any]] = one
@@ -141,14 +135,7 @@ class _Rounds:
     def _run(
         self, state: Any, elapsed: float, delay: float, asked: datetime | None
     ) -> Program[Any, Any, Any]:
-        """Run a round, then ask the schedule.
-
-        Args:
-            state: The schedule's.
-            elapsed: Seconds from the beginning to when the schedule was last asked.
-            delay: Seconds that were waited since.
-            asked: Time of day at which it was last asked, if time matters.
-        """
+        """Run a round, then ask the schedule."""
 
         def ended(given: Any) -> Program[Any, Any, Any]:
             if asked is None:
@@ -184,20 +171,7 @@ def _after(delay: float, program: Program[Any, Any, Any]) -> Program[Any, Any, A
 
 
 def checked_schedule(where: str, schedule: Any, argument: str = "schedule") -> Schedule[Any]:
-    """Return *schedule* if it is one, and `recurs(n)` for a number.
-
-    Args:
-        where: The name of the calling function, for the error.
-        schedule: The value to check.
-        argument: The argument's name.
-
-    Returns:
-        The schedule.
-
-    Raises:
-        TypeError: If it is neither.
-        ValueError: If it is a negative number.
-    """
+    """Return *schedule* if it is one, and `recurs(n)` for a number."""
     if isinstance(schedule, int) and not isinstance(schedule, bool):
         from effactor.schedules._basic import recurs
 
@@ -218,7 +192,6 @@ def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
         A program that never returns. It ends when *program* fails or raises, or by an interrupt.
 
     Raises:
-        TypeError: If *seconds* is not a number, or *program* is not a program.
         ValueError: If *seconds* is below a microsecond or not finite.
     """
     from effactor.schedules._basic import SHORTEST

@@ -70,7 +70,6 @@ class Applied(structure.FunctionValue):
     __slots__ = ("container",)
 
     def __init__(self, container: Program[Any, Any, Any]) -> None:
-        """Store the container."""
         self.container: Program[Any, Any, Any] = structure.a_program(
             "apply", "container", container
         )
@@ -86,7 +85,6 @@ class Argument(structure.FunctionValue):
     __slots__ = ("value",)
 
     def __init__(self, value: Any) -> None:
-        """Store the value."""
         self.value: Any = value
 
     def __call__(self, function: Callable[[Any], Any]) -> Any:
@@ -95,12 +93,5 @@ class Argument(structure.FunctionValue):
 
 
 def swapped(result: Result[A, E]) -> Result[E, A]:
-    """Exchange the value and the error of a `Result`.
-
-    Args:
-        result: `Success(answer)` or `Failure(failure)`.
-
-    Returns:
-        `Failure(answer)` or `Success(failure)`.
-    """
+    """Exchange the value and the error of a `Result`."""
     return result.swap()

@@ -32,7 +32,6 @@ class Timer:
     __slots__ = ("delay", "message", "ref")
 
     def __init__(self, delay: float, ref: ActorRef[Any], message: Any) -> None:
-        """Store the fields. Only interpreters make timers."""
         self.delay: float = delay
         self.ref: ActorRef[Any] = ref
         self.message: Any = message
@@ -51,8 +50,9 @@ class Timer:
 
     @override
     def __reduce__(self) -> Never:
-        msg = f"{self!r} cannot be pickled, because it runs in this process; let an actor keep it"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{self!r} cannot be pickled, because it runs in this process; let an actor keep it"
+        )
 
 
 @final
@@ -79,7 +79,6 @@ class CancelTimer(Operation[A_co]):
     __slots__ = ("timer",)
 
     def __init__(self, timer: Timer) -> None:
-        """Store the timer."""
         self.timer: Timer = timer
 
     @override
@@ -103,7 +102,6 @@ def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
         A program that returns the timer.
 
     Raises:
-        TypeError: If *delay* is not a number, or *ref* is not an `ActorRef`.
         ValueError: If *delay* is negative or not finite.
     """
     number("schedule_once", "delay", delay)

@@ -118,7 +118,6 @@ class Tell(Operation[None]):
     def __init__(
         self, ref: ActorRef[Any], message: Any, options: SendOptions | None = None
     ) -> None:
-        """Store the fields."""
         self.ref: ActorRef[Any] = ref
         self.message: Any = message
         self.options: SendOptions | None = options
@@ -213,9 +212,6 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
         A program that returns None when the message is in the mailbox. If the mailbox is full, the
         program waits or raises `MailboxFull`, depending on the mailbox. `.refine(MailboxFull)`
         turns this defect into a failure.
-
-    Raises:
-        TypeError: If *ref* is not an `ActorRef`, or *options* is not a `SendOptions`.
     """
     a_ref("free_tell", ref)
     if options is not None:

@@ -38,7 +38,6 @@ class Needs(Effect[Any], Generic[S_contra]):
     __slots__ = ("service",)
 
     def __init__(self, service: type[Any]) -> None:
-        """Store the class."""
         self.service: type[Any] = service
 
     def __needs__(self, service: S_contra) -> None:
@@ -90,7 +89,6 @@ class Provided(Shared):
     __slots__ = ("offers",)
 
     def __init__(self, offers: tuple[tuple[type[Any] | None, Any], ...]) -> None:
-        """Keep the offers, best first."""
         self.offers: tuple[tuple[type[Any] | None, Any], ...] = offers
 
     @override
@@ -110,11 +108,10 @@ class Provided(Shared):
                 wanted = _class(other_cls, behind)
                 if _offers(cls, implementation, wanted):
                     first, second = _class(cls, implementation).__name__, wanted.__name__
-                    msg = (
+                    raise TypeError(
                         f"handle: the {second} would never be used, because provide({first}) "
                         f"before it also provides {second}: remove one of them, or nest them"
                     )
-                    raise TypeError(msg)
         return Provided(self.offers + other.offers)
 
 
@@ -142,8 +139,7 @@ def is_need(value: object) -> TypeIs[Needs[Any]]:
 def _service_class(where: str, service: Any) -> type[Any]:
     """Return *service* if it is a class."""
     if not inspect.isclass(service):
-        msg = f"{where}: service must be a class, got {quoted(service)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: service must be a class, got {quoted(service)}")
     return service
 
 
@@ -162,9 +158,6 @@ def service(service: Any, /) -> Any:
     Returns:
         A program that returns the implementation from the nearest matching `provide`. Its type
         contains `Needs[...]` until there is a `provide`.
-
-    Raises:
-        TypeError: If *service* is not a class.
     """
     asked: Perform[Any, Any] = Perform(Needs(_service_class("service", service)))
     return asked
@@ -200,12 +193,11 @@ def provide(*given: Any) -> Any:
     """
     declared, implementation = _offer(given)
     if structure.is_program(implementation):
-        msg = (
+        raise TypeError(
             "provide: the implementation must be a value, got the program "
             f"{quoted(implementation)}: run it first, as in connect().bind(lambda database: "
             "provide(database)(program))"
         )
-        raise TypeError(msg)
     offering: Handling[Any] = Handling(((Needs, Provided(((declared, implementation),))),))
     return offering
 
@@ -216,27 +208,24 @@ def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
         (implementation,) = given
         if inspect.isclass(implementation):
             name = implementation.__name__
-            msg = (
+            raise TypeError(
                 f"provide: got the class {name}: give an instance, or provide(service, {name}) "
                 "if the class itself is the implementation"
             )
-            raise TypeError(msg)
         return None, implementation
     if len(given) != len(("service", "implementation")):
-        msg = (
+        raise TypeError(
             f"provide: one implementation, or a class and its implementation, got {len(given)} "
             "arguments; provide several services by nesting or in handle(provide(...), ...)"
         )
-        raise TypeError(msg)
     declared, implementation = _service_class("provide", given[0]), given[1]
     try:
         fits = isinstance(implementation, declared)
     except TypeError:  # a protocol that cannot be checked at run time
         fits = True
     if not (fits or structure.is_program(implementation)):
-        msg = (
+        raise TypeError(
             f"provide: implementation must be an instance of {declared.__name__}, "
             f"got {quoted(implementation)}"
         )
-        raise TypeError(msg)
     return declared, implementation

@@ -36,52 +36,23 @@ def node_base(cls: P) -> P:
 
 
 def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:
-    """Return whether *value* is a program.
-
-    Args:
-        value: Any object.
-
-    Returns:
-        True for instances of `Program`.
-    """
+    """Return whether *value* is a program."""
     return isinstance(value, _base[0])
 
 
 def a_program(where: str, argument: str, value: Any) -> Program[Any, Any, Any]:
-    """Return *value* if it is a program.
-
-    Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        value: The value to check.
-
-    Returns:
-        The program.
-
-    Raises:
-        TypeError: If the check fails.
-    """
+    """Return *value* if it is a program."""
     if is_program(value):
         return value
     hint = " (call it: it is a function that returns a program)" if callable(value) else ""
     if isinstance(value, CoroutineType):
         value.close()  # it is never awaited, and Python would warn
         hint = "; await a coroutine, and write ref.free_ask(...) and the like for a program"
-    msg = f"{where}: {argument} must be a Program, got {quoted(value)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"{where}: {argument} must be a Program, got {quoted(value)}{hint}")
 
 
 def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
-    """Check that all values are programs.
-
-    Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        values: The value to check.
-
-    Raises:
-        TypeError: If one is something else.
-    """
+    """Check that all values are programs."""
     for index, value in enumerate(values):
         if not is_program(value):  # the usual case makes no text
             _ = a_program(where, f"{argument}[{index}]", value)
@@ -91,39 +62,21 @@ def a_function(where: str, argument: str, value: Any, result: str) -> None:
     """Check that a value is callable.
 
     Args:
-        where: The name of the calling function, for the error.
-        argument: The argument's name.
-        value: The value to check.
         result: What it must return, in words.
-
-    Raises:
-        TypeError: If it cannot be called.
     """
     if is_program(value) or not callable(value):
-        msg = f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}"
+        )
 
 
 def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseException], ...]:
-    """Return *classes* if all are exception classes and there is at least one.
-
-    Args:
-        where: The name of the calling function, for the error.
-        classes: The value to check.
-
-    Returns:
-        The classes.
-
-    Raises:
-        TypeError: If there is none, or one is something else.
-    """
+    """Return *classes* if all are exception classes and there is at least one."""
     if not classes:
-        msg = f"{where}: expected at least one exception class"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: expected at least one exception class")
     for cls in classes:
         if not (isinstance(cls, type) and issubclass(cls, BaseException)):
-            msg = f"{where}: {quoted(cls)} is not an exception class"
-            raise TypeError(msg)
+            raise TypeError(f"{where}: {quoted(cls)} is not an exception class")
     return classes
 
 
@@ -181,9 +134,6 @@ def _slots(cls: type[Any]) -> tuple[str, ...]:
 def fields(node: object) -> tuple[tuple[str, Any], ...]:
     """List a node's fields in a fixed order.
 
-    Args:
-        node: A program, or a function that is a value.
-
     Returns:
         Pairs of name and value, sorted by name.
     """
@@ -209,10 +159,6 @@ def _parts(node: object) -> Iterator[Any]:
 
 def equal(left: object, right: object) -> bool:
     """Compare two nodes by structure.
-
-    Args:
-        left: A program.
-        right: Another.
 
     Returns:
         True if both have the same nodes with equal fields. Functions compare as
@@ -246,17 +192,7 @@ def equal(left: object, right: object) -> bool:
 
 
 def structural_hash(node: object) -> int:
-    """Hash a node by structure.
-
-    Args:
-        node: A program whose leaves are hashable.
-
-    Returns:
-        Equal programs have equal hashes.
-
-    Raises:
-        TypeError: If a leaf, such as a list in a message, cannot be hashed.
-    """
+    """Hash a node by structure."""
     # Children before parents, each once, in however many places it stands.
     hashes: dict[int, int] = {}
     work: list[object] = [node]
@@ -290,9 +226,6 @@ def _leaves(node: object) -> list[Any]:
 def flatten(root: object) -> list[tuple[Any, ...]]:
     """List a tree's nodes, children before parents, for pickling.
 
-    Args:
-        root: A program.
-
     Returns:
         One entry a node: its class and its fields, in which a child is replaced
         by a `Child` with its index in the list.
@@ -323,7 +256,6 @@ class Child:
     __slots__ = ("index",)
 
     def __init__(self, index: int) -> None:
-        """Store the index."""
         self.index: int = index
 
 
@@ -342,14 +274,7 @@ def _with_child(value: Any, index: dict[int, int]) -> Any:
 
 
 def rebuild(entries: list[tuple[Any, ...]]) -> object:
-    """Build the tree that `flatten` listed.
-
-    Args:
-        entries: What `flatten` returned.
-
-    Returns:
-        The root.
-    """
+    """Build the tree that `flatten` listed."""
     nodes: list[Any] = []
 
     def restored(value: Any) -> Any:
@@ -371,14 +296,7 @@ def rebuild(entries: list[tuple[Any, ...]]) -> object:
 
 
 def function_name(function: Any) -> str:
-    """Return the name of a function, for texts.
-
-    Args:
-        function: Any callable.
-
-    Returns:
-        Its qualified name, or its repr where it has none.
-    """
+    """Return the name of a function, for texts."""
     name = getattr(function, "__qualname__", None)
     if name is None:
         return quoted(function)
@@ -399,14 +317,7 @@ def unsaid(value: object) -> None:
 
 
 def render(root: object) -> str:
-    """Write a node as an expression, cut where it gets deep or long.
-
-    Args:
-        root: A program.
-
-    Returns:
-        One line of text.
-    """
+    """Write a node as an expression, cut where it gets deep or long."""
     # The depth is bounded, so recursion is safe here.
     budget = [_REPR_NODES]
 

@@ -14,7 +14,6 @@ class TimedOut(Program[A_co, E_co, F_co]):
     __slots__ = ("seconds", "source")
 
     def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.seconds: float = seconds
 
@@ -26,6 +25,5 @@ class Deadline(Program[A_co, E_co, F_co]):
     __slots__ = ("seconds", "source")
 
     def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.seconds: float = seconds

@@ -167,9 +167,6 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
         programs, waits for their end, and ends with this failure or defect. To run programs one
         after another, use a do-block. Type checkers infer the exact types of up to five programs.
         For more programs, nest the calls: `zip_(zip_(p, q, r), zip_(s, t, u))`.
-
-    Raises:
-        TypeError: If no program is given, or an argument is not a program.
     """
     check_programs("zip_", programs)
     return Zip(programs)

@@ -144,7 +144,6 @@ def recurs(n: int) -> Schedule[object]:
         A schedule.
 
     Raises:
-        TypeError: If *n* is not a whole number.
         ValueError: If it is negative.
     """
     return Recurs(count("recurs", "n", n, 0, hint="; for no limit use spaced(0)"))
@@ -160,7 +159,6 @@ def spaced(seconds: float) -> Schedule[object]:
         A schedule without an end. Limit it with `spaced(5) & recurs(3)` or `spaced(5).up_to(60)`.
 
     Raises:
-        TypeError: If *seconds* is not a number.
         ValueError: If it is negative or not finite.
     """
     return Spaced(number("spaced", "seconds", seconds))
@@ -178,7 +176,6 @@ def fixed(seconds: float) -> Schedule[object]:
         A schedule.
 
     Raises:
-        TypeError: If *seconds* is not a number.
         ValueError: If it is below a microsecond or not finite.
     """
     return Fixed(number("fixed", "seconds", seconds, least=SHORTEST))
@@ -201,7 +198,6 @@ def exponential(
         A schedule.
 
     Raises:
-        TypeError: If an argument is not a number.
         ValueError: If a value is out of range.
     """
     where = "exponential"

@@ -134,14 +134,7 @@ class InTurn(Combined):
 
 
 def called_on(schedule: Schedule[Any]) -> str:
-    """Write a schedule so that a method can be called on it.
-
-    Args:
-        schedule: The schedule.
-
-    Returns:
-        Its repr, in parentheses if it is made with an operator.
-    """
+    """Write a schedule so that a method can be called on it."""
     return f"({schedule!r})" if isinstance(schedule, Both | Either) else repr(schedule)
 
 
@@ -152,21 +145,7 @@ def combined(
     where: str,
     argument: str = "the right side",
 ) -> Schedule[Any]:
-    """Make one schedule of two.
-
-    Args:
-        cls: How they are combined.
-        one: A schedule.
-        other: What should be another.
-        where: The operator or method, for the error.
-        argument: What *other* is to it.
-
-    Returns:
-        A schedule of both.
-
-    Raises:
-        TypeError: If *other* is not a schedule.
-    """
+    """Make one schedule of two."""
     following = a_schedule(where, argument, other)
     left = one.parts if isinstance(one, cls) else (one,)
     right = following.parts if isinstance(following, cls) else (following,)

@@ -26,7 +26,6 @@ def delays(
     """List the delays; `Schedule.delays` says what the arguments mean.
 
     Args:
-        schedule: The schedule.
         limit: The most to list, or None.
         inputs: What it is given, or None.
         chance: The chances, or None.
@@ -34,19 +33,13 @@ def delays(
 
     Returns:
         The delays in seconds.
-
-    Raises:
-        ValueError: If there are too many, if something is missing, or out of bounds.
-        TypeError: If an argument is of another type.
     """
     if limit is not None:
         count("delays", "limit", limit, 0)
     if inputs is None and schedule.needs_input:
-        msg = f"delays: {schedule!r} depends on its inputs: set inputs=[...]"
-        raise ValueError(msg)
+        raise ValueError(f"delays: {schedule!r} depends on its inputs: set inputs=[...]")
     if chance is None and schedule.needs_chance:
-        msg = f"delays: {schedule!r} has a jitter: set chance=0.5, or a list of numbers"
-        raise ValueError(msg)
+        raise ValueError(f"delays: {schedule!r} has a jitter: set chance=0.5, or a list of numbers")
     listed: list[float] = []
     state, elapsed = schedule.begin(), 0.0
     rounds = zip(
@@ -63,11 +56,10 @@ def delays(
         if decision is None:
             break
         if limit is None and len(listed) == MOST:
-            msg = (
+            raise ValueError(
                 f"delays: {schedule!r} has more than {MOST} delays: limit the number, "
                 "as in delays(10)"
             )
-            raise ValueError(msg)
         listed.append(decision.delay)
         elapsed += decision.delay
         state = decision.state

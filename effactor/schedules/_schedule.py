@@ -141,9 +141,6 @@ class Schedule(Generic[In_contra]):
 
         Returns:
             The combined schedule.
-
-        Raises:
-            TypeError: If *following* is not a schedule.
         """
         from effactor.schedules._combining import InTurn, combined
 
@@ -167,14 +164,14 @@ class Schedule(Generic[In_contra]):
             TypeError: If *predicate* cannot be called, or is a coroutine function.
         """
         if not callable(predicate):
-            msg = (
+            raise TypeError(
                 f"while_: predicate must be a function that returns a bool, got {quoted(predicate)}"
             )
-            raise TypeError(msg)
         if inspect.iscoroutinefunction(predicate):
             name = getattr(predicate, "__qualname__", None) or quoted(predicate)
-            msg = f"while_: predicate must be a plain function, got the coroutine function {name}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"while_: predicate must be a plain function, got the coroutine function {name}"
+            )
         from effactor.schedules._limiting import While
 
         return While(self, predicate)
@@ -189,7 +186,6 @@ class Schedule(Generic[In_contra]):
             The limited schedule.
 
         Raises:
-            TypeError: If *seconds* is not a number.
             ValueError: If it is negative or not finite.
         """
         from effactor.schedules._limiting import UpTo
@@ -223,31 +219,18 @@ class Schedule(Generic[In_contra]):
         Raises:
             ValueError: If there are too many delays, if *inputs* or *chance* are missing, or if a
                 number is out of range.
-            TypeError: If an argument is of another type.
         """
         return listing.delays(self, limit, inputs=inputs, chance=chance, durations=durations)
 
     def __bool__(self) -> bool:
         """Raise TypeError, because `a and b` would silently be `b`."""
-        msg = "a Schedule has no truth value: write a & b or a | b instead of a and b or a or b"
-        raise TypeError(msg)
+        raise TypeError(
+            "a Schedule has no truth value: write a & b or a | b instead of a and b or a or b"
+        )
 
 
 def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") -> Schedule[Any]:
-    """Return *value* if it is a schedule.
-
-    Args:
-        where: The function that received it, for the error.
-        argument: The argument's name.
-        value: What was given.
-        kind: What it may be, in words.
-
-    Returns:
-        The schedule.
-
-    Raises:
-        TypeError: If it is something else.
-    """
+    """Return *value* if it is a schedule."""
     if isinstance(value, Schedule):
         return value  # pyright: ignore[reportUnknownVariableType] - it may see anything
     hint = ""
@@ -255,5 +238,4 @@ def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") 
         hint = f"; write recurs({value})"
     elif callable(value):
         hint = "; call it: it is a function that returns a schedule"
-    msg = f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}")

@@ -84,18 +84,16 @@ class StreamAgent(Generic[V, R]):
         self._seen = -_SEEN_FOR  # when another process was last known to run it
         self.sinks: Final = [self._sink(sink) for sink in sinks]
         if not yields(f"agent {name}", function) and sinks:
-            msg = (
+            raise TypeError(
                 f"agent {name}: the function never yields, so its sinks would receive nothing; "
                 "write `yield value`"
             )
-            raise TypeError(msg)
         what = needs_order(function) if concurrency > 1 else None
         if what is not None:
-            msg = (
+            raise ValueError(
                 f"agent {name}: {what} needs events in order; write concurrency=1, and start more "
                 "workers"
             )
-            raise ValueError(msg)
         topic.serve(concurrency, types_of(function))
 
     def _sink(self, sink: Any) -> Callable[[Intake, int, Any], Any]:
@@ -109,8 +107,7 @@ class StreamAgent(Generic[V, R]):
             return lambda intake, event, value: intake.publish(to, value, event=event)
         if not callable(sink):
             what = "a sink must be a function, a topic or an agent"
-            msg = f"agent {self.name}: {what}, got {quoted(sink)}"
-            raise TypeError(msg)
+            raise TypeError(f"agent {self.name}: {what}, got {quoted(sink)}")
         return lambda _intake, _event, value: to(value)
 
     # ------------------------------------------------------------ one event
@@ -212,11 +209,7 @@ class StreamAgent(Generic[V, R]):
         return system.topics.broker.publish(topic.parts[0], message, key, None)
 
     async def _look_elsewhere(self, value: Any) -> None:
-        """Make sure that another process runs the agent, if only a server knows.
-
-        Raises:
-            ActorStopped: If none does; *value* is what the agent is to get.
-        """
+        """Make sure that another process runs the agent, if only a server knows."""
         here, topic = self.topic.app.connected(), self.topic.name
         broker, now = here.system.topics.broker, here.system.loop.time()
         if broker.members(topic, self.group) is not None or now < self._seen + _SEEN_FOR:
@@ -360,5 +353,4 @@ def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str) -> str:
         return target.name
     if isinstance(target, str):  # pyright: ignore[reportUnnecessaryIsInstance]
         return named_topic(target, object).name  # which refuses what no broker can keep
-    msg = f"reply_to must be an agent, a topic or its name, got {quoted(target)}"
-    raise TypeError(msg)
+    raise TypeError(f"reply_to must be an agent, a topic or its name, got {quoted(target)}")

@@ -59,14 +59,11 @@ class App:
         value_serializer: Any = "json",
         lease: float = 60.0,
     ) -> None:
-        """Create an app without agents."""
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
             what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
-            msg = f"App: id must be {what}, got {quoted(id)}"
-            raise ValueError(msg)
+            raise ValueError(f"App: id must be {what}, got {quoted(id)}")
         if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"App: broker must be a Broker, got {quoted(broker)}"
-            raise TypeError(msg)
+            raise TypeError(f"App: broker must be a Broker, got {quoted(broker)}")
         self.id: Final = id
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
@@ -116,8 +113,9 @@ class App:
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
         if key_type not in (None, str, int):
-            msg = f"app.topic{names}: key_type must be str or int, got {quoted(key_type)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"app.topic{names}: key_type must be str or int, got {quoted(key_type)}"
+            )
         return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
 
     @overload
@@ -171,11 +169,10 @@ class App:
         def define(function: Any) -> StreamAgent[Any, Any]:
             own = name or self.name_of(function)
             if own in self.agents:
-                msg = (
+                raise ValueError(
                     f"{self!r} already has an agent {own!r}; set another name with "
                     "@app.agent(name=...)"
                 )
-                raise ValueError(msg)
             read = topic or self.topic(own)
             agent = self.agents[own] = StreamAgent(function, own, read, concurrency, tuple(sink))
             return agent
@@ -216,17 +213,12 @@ class App:
         return define
 
     def _task_of(self, where: str, function: Any) -> str:
-        """Return the name of a function that is awaited.
-
-        Raises:
-            TypeError: If it cannot be.
-        """
+        """Return the name of a function that is awaited."""
         if yields(where, function):
-            msg = (
+            raise TypeError(
                 f"{where}: {quoted(function)} must not be a generator; use `async def` without "
                 "yield"
             )
-            raise TypeError(msg)
         return self.name_of(function)
 
     def name_of(self, function: Any) -> str:
@@ -248,8 +240,7 @@ class App:
         here = self._system
         if here is not None and here.system.loop is asyncio.get_running_loop():
             if here.has_begun:
-                msg = f"{self!r} already runs"
-                raise RuntimeError(msg)
+                raise RuntimeError(f"{self!r} already runs")
             await self.stop()  # it has only asked others
         self._system = AppSystem(self, broker)
         try:
@@ -366,5 +357,6 @@ def _broker_of(address: str) -> Broker | None:
 
         return RedisBroker(address)
     scheme = quoted(address.partition(":")[0])
-    msg = f"EFFACTOR_BROKER must be 'memory' or the URL of a Redis server, not one of {scheme}"
-    raise ValueError(msg)
+    raise ValueError(
+        f"EFFACTOR_BROKER must be 'memory' or the URL of a Redis server, not one of {scheme}"
+    )

@@ -22,35 +22,23 @@ _LONGEST_PAUSE: Final = 10.0
 
 @contextmanager
 def own_cancellation() -> Generator[None]:
-    """Let only a cancellation of this task end it, and not one of what it awaits.
-
-    Raises:
-        RuntimeError: In place of the other one.
-    """
+    """Let only a cancellation of this task end it, and not one of what it awaits."""
     try:
         yield
     except CancelledError as error:
         task = current_task()
         if task is None or task.cancelling():
             raise
-        msg = "a task or future that the function awaited was cancelled"
-        raise RuntimeError(msg) from error
+        raise RuntimeError("a task or future that the function awaited was cancelled") from error
 
 
 @final
 class Attempts:
-    """Calls a function that handles the events of an intake.
-
-    Args:
-        name: What handles them, for the log.
-        intake: Returns the intake, which may be another one after the function was called.
-        function: The function.
-    """
+    """Calls a function that handles the events of an intake."""
 
     def __init__(
         self, name: str, intake: Callable[[], Intake], function: Callable[[], Awaitable[None]]
     ) -> None:
-        """Keep all."""
         self._name = name
         self._intake = intake
         self._function = function

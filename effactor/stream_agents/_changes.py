@@ -48,19 +48,14 @@ def can_change(value: Any) -> bool:
 
 
 def copied(table: str, value: Any) -> Any:
-    """Return a copy of a value, which code may change in place.
-
-    Raises:
-        TypeError: If a change cannot be detected, because equal values of the class differ.
-    """
+    """Return a copy of a value, which code may change in place."""
     copy = deepcopy(value)
     if copy != value:
         what = "a change inside this value cannot be detected, because its copy is not equal"
-        msg = (
+        raise TypeError(
             f"table {table!r}: {quoted(value)}: {what}; use a Record or a dataclass, or define "
             "__eq__"
         )
-        raise TypeError(msg)
     return copy
 
 
@@ -84,11 +79,8 @@ class Changes:
         """Begin. From now on, this task changes tables for this event.
 
         Args:
-            event: The event.
-            time: When it was received.
             id: Its id, such as `orders/3/1207`; "" if it comes from no topic.
             group: The consumer group, if the event comes again until it is acknowledged; or "".
-            concurrency: How many events the agent handles at the same time.
         """
         self.event: Final = event
         self.time: Final = time
@@ -152,7 +144,6 @@ class Store:
         default: Callable[[], Any] | None,
         windows: Windows | None,
     ) -> None:
-        """Begin without values."""
         self.name: Final = name
         self.changelog: Final = changelog
         self.default: Final = default
@@ -184,28 +175,20 @@ class Store:
 
     @property
     def entries(self) -> dict[Key, Entry[Any]]:
-        """What the changelog says of each key.
-
-        Raises:
-            RuntimeError: If the table has not been restored.
-        """
+        """What the changelog says of each key."""
         if self.system is None:
-            msg = f"table {self.name!r} has no values before its app has started"
-            raise RuntimeError(msg)
+            raise RuntimeError(f"table {self.name!r} has no values before its app has started")
         return self.contents.entries
 
     # ------------------------------------------------------------ for the event that is handled
 
     def changes(self) -> Changes:
-        """Return what the event changes.
-
-        Raises:
-            RuntimeError: If none is being handled.
-        """
+        """Return what the event changes."""
         changes = _current()
         if changes is None:
-            msg = f"table {self.name!r}: only an agent that handles an event can do this"
-            raise RuntimeError(msg)
+            raise RuntimeError(
+                f"table {self.name!r}: only an agent that handles an event can do this"
+            )
         return changes
 
     def changed(self) -> dict[Key, Any]:
@@ -247,37 +230,24 @@ class Store:
         changes.values.setdefault(self, {})[key] = value
 
     def check(self, changes: Changes, key: Key) -> None:
-        """Make sure that an event may change a key.
-
-        Raises:
-            RuntimeError: If the agent handles several events at a time.
-            TypeError: If the key is neither text nor integer.
-            ValueError: If events of another partition change it.
-        """
+        """Make sure that an event may change a key."""
         where = f"table {self.name!r}"
         if changes.concurrency > 1:
-            msg = (
+            raise RuntimeError(
                 f"{where}: an agent with concurrency={changes.concurrency} can only read tables, "
                 "because it handles events out of order"
             )
-            raise RuntimeError(msg)
         if not changes.is_alone:
-            msg = (
+            raise RuntimeError(
                 f"{where}: this code handles several events together, such as the events of a "
                 "join; send the result to a topic, and change the table in an agent of that topic"
             )
-            raise RuntimeError(msg)
         if not isinstance(key, str | int):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"{where}: a key must be a string or an integer, got {quoted(key)}"
-            raise TypeError(msg)
+            raise TypeError(f"{where}: a key must be a string or an integer, got {quoted(key)}")
         self.contents.check(key, changes.origin)
 
     def count(self, changes: Changes, values: dict[Key, Any]) -> None:
-        """Let the changes of an event count.
-
-        Raises:
-            RuntimeError: If a value that the event has read and changed is another one by now.
-        """
+        """Let the changes of an event count."""
         contents, origin = self.contents, changes.origin
         clock = changes.windows[self][0] if self in changes.windows else None
         entries: dict[Key, Entry[Any] | None] = {}
@@ -290,11 +260,10 @@ class Store:
             if contents.has_counted(origin, key):
                 continue
             if changes.read.get((self, key), old) != old:
-                msg = (
+                raise RuntimeError(
                     f"table {self.name!r}: another agent has changed {quoted(key)} while this "
                     "event was handled; change a key in only one agent, or try again"
                 )
-                raise RuntimeError(msg)
             if self.windows is not None and clock is not None:
                 value = self.windows.open_in(value, clock)  # noqa: PLW2901 - without the closed ones
             is_removed = value is NONE

@@ -64,8 +64,7 @@ def _envelope(plain: dict[str, Any]) -> Envelope:
     # null is the same as nothing, for systems that write it.
     texts = [plain.get(name) or "" for name in ("correlation_id", "reply_to", "dropped")]
     if not all(isinstance(text, str) for text in (plain["type"], *texts)):
-        msg = "type, correlation_id, reply_to and dropped must be strings"
-        raise TypeError(msg)
+        raise TypeError("type, correlation_id, reply_to and dropped must be strings")
     correlation_id, reply_to, dropped = texts
     return Envelope(
         Encoded(plain["type"], json.dumps(plain["value"]).encode()),

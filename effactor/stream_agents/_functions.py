@@ -28,31 +28,23 @@ _STREAMS: Final[dict[str, Any]] = {
 
 
 def check_parameter(where: str, function: Any) -> None:
-    """Refuse a function that cannot be called with a stream.
-
-    Raises:
-        TypeError: If it is one.
-    """
+    """Refuse a function that cannot be called with a stream."""
     try:
         signature(function).bind(None)
     except TypeError as error:
-        msg = f"{where}: the function must have one parameter, the stream ({error})"
-        raise TypeError(msg) from None
+        raise TypeError(
+            f"{where}: the function must have one parameter, the stream ({error})"
+        ) from None
 
 
 def yields(where: str, function: Any) -> bool:
-    """Tell whether an async function is a generator.
-
-    Raises:
-        TypeError: If it is not async.
-    """
+    """Tell whether an async function is a generator."""
     called: Any = function
     if not isroutine(function) and not isinstance(function, partial):
         called = type(function).__call__
     called = unwrap(called)
     if not isasyncgenfunction(called) and not iscoroutinefunction(called):
-        msg = f"{where}: the function must be `async def`, got {quoted(function)}"
-        raise TypeError(msg)
+        raise TypeError(f"{where}: the function must be `async def`, got {quoted(function)}")
     return isasyncgenfunction(called)
 
 

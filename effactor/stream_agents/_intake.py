@@ -45,9 +45,7 @@ class Intake:
     """The events of an `AppTopic`, taken as a member of a consumer group.
 
     Args:
-        topic: The topics.
         group: Name of the group; None for one of its own, which ends with it.
-        concurrency: How many take events for the same agent, this one included.
         is_kept: Whether it outlives the loops over it, because their code may fail and go on.
     """
 
@@ -99,11 +97,10 @@ class Intake:
         if self._is_ending:
             return None
         if self._waiter is not None and not self._waiter.done():
-            msg = (
+            raise RuntimeError(
                 f"a stream of {self.topic.name!r} must have only one consumer, but another task "
                 "already waits for its events"
             )
-            raise RuntimeError(msg)
         self._waiter = self.system.loop.create_future()
         return self._waiter
 
@@ -258,7 +255,6 @@ class Intake:
         If that has been handled, or is 0, publish it now, as `Broker.publish` does.
 
         Raises:
-            TypeError: If the message is none of the topic.
             Unencodable: If it cannot travel.
         """
         key = topic.key_of(message, key)
@@ -280,11 +276,7 @@ class Intake:
             self.acknowledge(self.taken)
 
     def fail(self, error: Exception) -> bool:
-        """Send an error to all waiting senders.
-
-        Returns:
-            Whether that are all whose events are not handled yet.
-        """
+        """Send an error to all waiting senders."""
         while self._changes:
             self._changes.popleft()[1].forget()
         self._outputs = [each for each in self._outputs if each[0] <= self.handled]

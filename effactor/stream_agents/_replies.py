@@ -66,11 +66,10 @@ class Replies:
         """
         name, number = reply_to or self._own, correlation_id or uuid4().hex
         if number in self._waiting:
-            msg = (
+            raise ValueError(
                 "ask: correlation_id must be unique, but another ask already waits with "
                 f"{quoted(number)}"
             )
-            raise ValueError(msg)
         loop: Any = self._system.loop
         future: Future[Envelope] = loop.create_future()
         # Before it is sent: the reply may be faster than we are.

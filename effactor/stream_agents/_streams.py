@@ -211,11 +211,10 @@ class StreamT(Stream[V_co]):
         function = part_of("group_by", "key", key)
         called = name or (key if isinstance(key, str) else getattr(key, "__name__", "<lambda>"))
         if called == "<lambda>":
-            msg = (
+            raise ValueError(
                 "group_by: the topic needs a name, and a lambda has none; write group_by(..., "
                 "name=...)"
             )
-            raise ValueError(msg)
         intake = self._open()
         target = self.topic.app.topic(
             f"{intake.group}.by-{called}",
@@ -236,11 +235,10 @@ class StreamT(Stream[V_co]):
         self, where: str, intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
     ) -> StreamT[Any]:
         if intake.concurrency > 1:
-            msg = (
+            raise RuntimeError(
                 f"{where}: {intake.group} handles {intake.concurrency} events at once, out of "
                 "order; only an agent with concurrency=1 can send its events to another topic"
             )
-            raise RuntimeError(msg)
         following = intake.next
         if following is None:
             following = Intake(topic, intake.group, is_kept=intake.is_kept)
@@ -249,11 +247,10 @@ class StreamT(Stream[V_co]):
             send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
             self.topic.app.connected().run(name, send.run)
         elif following.topic.name != topic.name:
-            msg = (
+            raise RuntimeError(
                 f"{where}: the events already go to {following.topic.name}; use the stream of that "
                 "topic"
             )
-            raise RuntimeError(msg)
         return StreamT(topic, following)
 
 

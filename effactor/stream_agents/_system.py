@@ -23,7 +23,6 @@ class AppSystem:
     """The actor system of an app, from its start, or first ask, to its end."""
 
     def __init__(self, app: App, broker: Broker | None) -> None:
-        """Begin a system on the running event loop."""
         self.system: Final = system_of(ActorSystem(app.id, broker=broker))
         self.system.bind()
         self.has_begun: bool = False  # if not, it only asks others

@@ -133,12 +133,11 @@ class Contents(Generic[V]):
         """
         old = self.entries.get(key)
         if old is not None and old.partition != origin.partition:
-            msg = (
+            raise ValueError(
                 f"table {self._name!r}: events of partitions {old.partition} and "
                 f"{origin.partition} change the key {quoted(key)}; use stream.group_by(...) first, "
                 "so that all events of a key are in one partition"
             )
-            raise ValueError(msg)
 
     def has_counted(self, origin: Origin, key: Key | None = None) -> bool:
         """Return whether an event comes again: it, or a later one, has changed the key, or any."""

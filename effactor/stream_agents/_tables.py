@@ -162,11 +162,10 @@ class WindowedTable(Collection["Key"], Generic[V]):
     def __setitem__(self, key: Key, values: Values[V]) -> None:
         """Change the values in the windows of the event. An event without open windows is late."""
         if not isinstance(values, Values):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise TypeError(
                 f"table {self._store.name!r} has a value for each window, got {quoted(values)}; "
                 "write table[key] += ..., or table[key] = table[key].map(...)"
             )
-            raise TypeError(msg)
         changes = self._store.changes()
         _, starts = self._store.windows_of(changes)
         if starts:
@@ -236,32 +235,26 @@ class Tables:
         """Define a table, before the app starts.
 
         Args:
-            name: Name of the table, unique in the app.
             default: A function that returns the value of a missing key, such as `int`. None to
                 raise `KeyError`.
-            windows: `tumbling(...)` or `hopping(...)`, to keep a value for each key and window.
             type: The type of the values, for a broker on a server. None for *default*, if it is a
                 class.
-
-        Raises:
-            TypeError: If an argument has the wrong type, or a table with windows has no default.
-            ValueError: If the app already has a table of this name.
-            RuntimeError: If the app has started.
         """
         where = f"table {name!r}"
         if self._detach:
-            msg = f"{where}: tables are read when the app starts; define it before that"
-            raise RuntimeError(msg)
+            raise RuntimeError(
+                f"{where}: tables are read when the app starts; define it before that"
+            )
         if not isinstance(windows, Windows | None):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"{where}: windows must be windows, got {quoted(windows)}; write tumbling(60)"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{where}: windows must be windows, got {quoted(windows)}; write tumbling(60)"
+            )
         if default is not None or windows is not None:
             a_function(where, "default", default, "the value of a key that has none")
         if type is None:
             type = default if isclass(default) or get_origin(default) else Any  # noqa: A001
         if name in [store.name for store in self._stores.values()]:
-            msg = f"{where}: the app has a table of this name already"
-            raise ValueError(msg)
+            raise ValueError(f"{where}: the app has a table of this name already")
         kind: Any = int | float if type is int else type
         of: Any = Entry
         entry = of[kind if windows is None else dict[datetime, kind]]

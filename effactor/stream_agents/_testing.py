@@ -23,7 +23,6 @@ class TestedAgent(Generic[V, R]):
     __test__ = False  # it is none itself
 
     def __init__(self, agent: StreamAgent[V, R]) -> None:
-        """Keep the agent."""
         self._agent = agent
 
     async def put(self, value: V, *, key: Key | None = None) -> R | None:

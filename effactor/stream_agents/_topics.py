@@ -53,13 +53,11 @@ class AppTopic(Generic[V]):
         """Define the topics."""
         where = f"app.topic{names}"
         if not names:
-            msg = "app.topic: names must contain at least one topic"
-            raise TypeError(msg)
+            raise TypeError("app.topic: names must contain at least one topic")
         if isinstance(value_type, str) and value_type not in _SERIALIZERS:
             known = ", ".join(map(repr, _SERIALIZERS))
             what = f"value_type must be a model, a Codec or one of {known}"
-            msg = f"{where}: {what}, got {value_type!r}"
-            raise ValueError(msg)
+            raise ValueError(f"{where}: {what}, got {value_type!r}")
         is_codec = isinstance(value_type, Codec)
         kind: Any = object if is_codec else value_type
         if isinstance(value_type, str):
@@ -106,12 +104,11 @@ class AppTopic(Generic[V]):
         """
         partitions = self._partitions
         if partitions is not None and partitions < concurrency:
-            msg = (
+            raise ValueError(
                 f"topic {self.name!r} has {partitions} partitions, and an agent handles one event "
                 f"of each partition at a time; write partitions={concurrency}, or "
                 f"concurrency={partitions}"
             )
-            raise ValueError(msg)
         for each in types:
             self.codec = self.codec.with_(each)
         self._need(concurrency)
@@ -128,26 +125,23 @@ class AppTopic(Generic[V]):
             key = self._key_for(key, partition)
         elif self._key_type is not None and not isinstance(key, self._key_type | None):
             what = f"keys of {named(self._key_type)}"
-            msg = f"topic {self.name!r} must have {what}, got {quoted(key)}"
-            raise TypeError(msg)
+            raise TypeError(f"topic {self.name!r} must have {what}, got {quoted(key)}")
         return self.plain.key_of(value, key)
 
     def _key_for(self, key: Key | None, partition: int) -> Key | None:
         main = self.parts[0]
         if partition not in range(main.partitions):
-            msg = (
+            raise ValueError(
                 f"topic {self.name!r} has partitions 0 to {main.partitions - 1}, got {partition!r}"
             )
-            raise ValueError(msg)
         if key is None:
             keys: Iterator[Key] = map(self._key_type or int, count())
             return next(each for each in keys if main.partition_of(each) == partition)
         if main.partition_of(key) != partition:
-            msg = (
+            raise ValueError(
                 f"topic {self.name!r}: the key {quoted(key)} belongs to partition "
                 f"{main.partition_of(key)}, not {partition}; leave out key or partition"
             )
-            raise ValueError(msg)
         return key
 
     async def send(self, *, value: V, key: Key | None = None, partition: int | None = None) -> None:

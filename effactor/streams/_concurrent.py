@@ -35,7 +35,6 @@ class Merge(Stream[A_co, E_co, F_co]):
     __slots__ = ("streams",)
 
     def __init__(self, streams: tuple[Stream[Any, Any, Any], ...]) -> None:
-        """Store the streams."""
         self.streams: tuple[Stream[Any, Any, Any], ...] = streams
 
     @override
@@ -90,7 +89,6 @@ class Traverse(Applying[A_co, E_co, F_co]):
         concurrency: int,
         ordered: bool,  # noqa: FBT001 - a node's field
     ) -> None:
-        """Store the fields."""
         super().__init__(source, function)
         self.concurrency: int = concurrency
         self.ordered: bool = ordered

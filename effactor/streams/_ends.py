@@ -30,7 +30,6 @@ class End(Composite[A_co, E_co, F_co]):
     __slots__ = ("stream",)
 
     def __init__(self, stream: Stream[Any, Any, Any]) -> None:
-        """Store the stream."""
         self.stream: Stream[Any, Any, Any] = stream
 
     @override
@@ -52,7 +51,6 @@ class Fold(End[A_co, E_co, F_co]):
     def __init__(
         self, stream: Stream[Any, Any, Any], function: Callable[[Any, Any], Any], initial: Any
     ) -> None:
-        """Store the fields."""
         super().__init__(stream)
         self.function: Callable[[Any, Any], Any] = function
         self.initial: Any = initial
@@ -92,7 +90,6 @@ class ForEach(End[A_co, E_co, F_co]):
     def __init__(
         self, stream: Stream[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
     ) -> None:
-        """Store the fields."""
         super().__init__(stream)
         self.function: Callable[[Any], Program[Any, Any, Any]] = function
 
@@ -108,7 +105,6 @@ class SendTo(End[A_co, E_co, F_co]):
     __slots__ = ("sink",)
 
     def __init__(self, stream: Stream[Any, Any, Any], sink: Any) -> None:
-        """Store the fields."""
         super().__init__(stream)
         self.sink: Any = sink
 
@@ -124,11 +120,10 @@ def _run_each(function: Callable[[Any], Any], run: Running) -> Do[int, Any, Any]
         for item in items:
             made = function(item)
             if not is_program(made):
-                msg = (
+                raise TypeError(
                     f"for_each: the result of function must be a Program, got {quoted(made)}; "
                     "for a plain function write to(function)"
                 )
-                raise TypeError(msg)
             yield from made
             run.taken()()
             number += 1

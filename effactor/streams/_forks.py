@@ -31,7 +31,6 @@ class Forks:
     """
 
     def __init__(self) -> None:
-        """Create an empty object."""
         self.fibers: dict[Hashable, Fiber[Any, Any]] = {}
         self.ended: deque[tuple[Hashable, Exit[Any, Any]]] = deque()
         self.wake: Callable[[], None] | None = None
@@ -116,7 +115,6 @@ class AwaitFork(InternalOperation[None]):
     __slots__ = ("forks",)
 
     def __init__(self, forks: Forks) -> None:
-        """Keep them."""
         self.forks: Forks = forks
 
     @override

@@ -66,7 +66,6 @@ class Pairs:
     """
 
     def __init__(self, within: timedelta, late: timedelta, how: How) -> None:
-        """Begin without items."""
         self.clock: datetime | None = None  # the latest event time
         self._within = within
         self._late = late
@@ -129,7 +128,6 @@ class Late(InternalOperation[None]):
     __slots__ = ("item", "time")
 
     def __init__(self, item: Any, time: datetime) -> None:
-        """Store the fields."""
         self.item: Any = item
         self.time: datetime = time
 
@@ -255,7 +253,6 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
     __slots__ = ("left", "right")
 
     def __init__(self, left: Stream[A_co, E_co, F_co], right: Stream[B_co, E_co, F_co]) -> None:
-        """Store the fields."""
         self.left: Stream[A_co, E_co, F_co] = left
         self.right: Stream[B_co, E_co, F_co] = right
 
@@ -318,14 +315,11 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
             time: The time of an item, as for `hopping`. None for the time when it was received.
             late: How many seconds an item may be behind the latest time of both streams. Later
                 items are dead letters.
-
-        Raises:
-            TypeError: If an argument has the wrong type.
-            ValueError: If *how* is unknown, or a duration is out of range.
         """
         if how not in get_args(How):
-            msg = f"join: how must be one of {', '.join(get_args(How))}, got {quoted(how)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"join: how must be one of {', '.join(get_args(How))}, got {quoted(how)}"
+            )
         left, right = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
         return Join(
             (self.left, self.right),

@@ -26,11 +26,7 @@ Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[An
 
 
 def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
-    """Return what makes the program that sends an item.
-
-    Raises:
-        TypeError: If *sink* is not a sink.
-    """
+    """Return what makes the program that sends an item."""
     if isinstance(sink, Topic):
         return partial(free_publish, sink)
     if isinstance(sink, ActorRef):
@@ -39,5 +35,6 @@ def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
         return sink.put
     if callable(sink):
         return partial(free_call, sink)
-    msg = f"to: sink must be a Topic, an ActorRef, a Queue or a function, got {quoted(sink)}"
-    raise TypeError(msg)
+    raise TypeError(
+        f"to: sink must be a Topic, an ActorRef, a Queue or a function, got {quoted(sink)}"
+    )

@@ -45,14 +45,14 @@ def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Strea
             number can be faster.
 
     Raises:
-        TypeError: If *items* is not an iterable, or *ahead* is not an integer.
         ValueError: If *ahead* is negative.
     """
     if isinstance(items, Stream):
         return items  # pyright: ignore[reportUnknownVariableType]
     if not isinstance(items, AsyncIterable | Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"stream_of: items must be an iterable or an async iterable, got {quoted(items)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"stream_of: items must be an iterable or an async iterable, got {quoted(items)}"
+        )
     return Source(items, count("stream_of", "ahead", ahead, 0))
 
 
@@ -97,7 +97,6 @@ def every(seconds: float) -> Stream[int]:
     The first number arrives at once. If the consumer is slow, the numbers do not pile up.
 
     Raises:
-        TypeError: If *seconds* is not a number.
         ValueError: If it is not above 0.
     """
     return Every(number("every", "seconds", seconds, above=True))
@@ -131,7 +130,6 @@ class Source(Stream[A]):
     def __init__(
         self, origin: Iterable[A] | AsyncIterable[A] | Subscription[A], ahead: int = 0
     ) -> None:
-        """Store the fields."""
         self.origin: Iterable[A] | AsyncIterable[A] | Subscription[A] = origin
         self.ahead: int = ahead
 
@@ -170,7 +168,6 @@ class Open(InternalOperation[Opened]):
     __slots__ = ("source",)
 
     def __init__(self, source: Source[Any]) -> None:
-        """Store the source."""
         self.source: Source[Any] = source
 
     @override
@@ -204,7 +201,6 @@ class Replies(Stream[A]):
     __slots__ = ("ask",)
 
     def __init__(self, ask: Program[Any, Any]) -> None:
-        """Keep the program that asks for them."""
         self.ask: Program[Handle[A, Any], Any] = ask
 
     @override
@@ -239,7 +235,6 @@ class Every(Stream[int]):
     __slots__ = ("seconds",)
 
     def __init__(self, seconds: float) -> None:
-        """Keep the seconds between them."""
         self.seconds: float = seconds
 
     @override

@@ -26,7 +26,6 @@ class After(Stream[A_co, E_co, F_co]):
     __slots__ = ("source",)
 
     def __init__(self, source: Stream[Any, Any, Any]) -> None:
-        """Keep the other one."""
         self.source: Stream[Any, Any, Any] = source
 
     @override
@@ -44,7 +43,6 @@ class Applying(After[A_co, E_co, F_co]):
     __slots__ = ("function",)
 
     def __init__(self, source: Stream[Any, Any, Any], function: Callable[..., Any]) -> None:
-        """Store the fields."""
         super().__init__(source)
         self.function: Callable[..., Any] = function
 
@@ -88,7 +86,6 @@ class Scan(Applying[A_co, E_co, F_co]):
     def __init__(
         self, source: Stream[Any, Any, Any], function: Callable[[Any, Any], Any], initial: Any
     ) -> None:
-        """Store the fields."""
         super().__init__(source, function)
         self.initial: Any = initial
 
@@ -112,7 +109,6 @@ class Take(After[A_co, E_co, F_co]):
     __slots__ = ("number",)
 
     def __init__(self, source: Stream[Any, Any, Any], number: int) -> None:
-        """Store the fields."""
         super().__init__(source)
         self.number: int = number
 

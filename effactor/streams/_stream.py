@@ -128,7 +128,6 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
                 None for no limit.
 
         Raises:
-            TypeError: If *size* is not an integer, or *within* is not a number.
             ValueError: If *size* is below 1, or *within* not above 0.
         """
         if within is not None:
@@ -158,7 +157,6 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             ordered: Whether the results have the order of the items, or the order of completion.
 
         Raises:
-            TypeError: If *function* is not a function, or *concurrency* is not an integer.
             ValueError: If *concurrency* is below 1.
         """
         a_function("traverse", "function", function, "a program")
@@ -168,7 +166,6 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         """Limit the rate to *items* per *per* seconds. The sources wait.
 
         Raises:
-            TypeError: If *items* is not an integer, or *per* is not a number.
             ValueError: If *items* is below 1, or *per* not above 0.
         """
         per = number("throttle", "per", per, above=True)
@@ -259,29 +256,21 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 
 
 def a_plain_function(where: str, argument: str, value: Any, result: str) -> None:
-    """Check that *value* is a plain function, not a coroutine function.
-
-    Raises:
-        TypeError: If it is.
-    """
+    """Check that *value* is a plain function, not a coroutine function."""
     a_function(where, argument, value, result)
     if iscoroutinefunction(value):
-        msg = (
+        raise TypeError(
             f"{where}: {argument} must be a plain function, got the coroutine function "
             f"{quoted(value)}; write traverse(lambda item: free_call(function, item))"
         )
-        raise TypeError(msg)
 
 
 def a_stream(where: str, argument: str, given: object) -> None:
-    """Check that a value is a stream.
-
-    Raises:
-        TypeError: If *given* is something else; it names the function and the argument.
-    """
+    """Check that a value is a stream."""
     if not isinstance(given, Stream):
-        msg = f"{where}: {argument} must be a Stream, got {quoted(given)}; write stream_of(...)"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {argument} must be a Stream, got {quoted(given)}; write stream_of(...)"
+        )
 
 
 # At the end, because these modules need `Stream`.

@@ -35,16 +35,7 @@ LONGEST: Final = 100 * 365 * 86400.0
 
 
 def part_of(where: str, argument: str, given: Field) -> Callable[[Any], Any]:
-    """Return the function that returns a part of an item.
-
-    Args:
-        where: The function that received the field, for the error.
-        argument: The argument's name.
-        given: The field.
-
-    Raises:
-        TypeError: If it is neither a name nor a function.
-    """
+    """Return the function that returns a part of an item."""
     part: Callable[[Any], Any] = partial(_field, given) if isinstance(given, str) else given
     a_function(where, argument, part, "a part of an item")
     return part
@@ -55,25 +46,20 @@ def _field(name: str, item: Any) -> Any:
 
 
 def moment(where: str, value: Any) -> datetime:
-    """Return an event's time: a `datetime` with a time zone, or the seconds since 1970 in UTC.
-
-    Raises:
-        TypeError: If it is neither.
-        ValueError: If there is no such year, as with milliseconds.
-    """
+    """Return an event's time: a `datetime` with a time zone, or the seconds since 1970 in UTC."""
     if isinstance(value, datetime) and value.tzinfo is not None:
         return value
     if isinstance(value, int | float) and not isinstance(value, bool):
         try:
             return _EPOCH + timedelta(seconds=value)
         except (OverflowError, ValueError):
-            msg = f"{where}: an event's time must be in seconds since 1970, got {quoted(value)}"
-            raise ValueError(msg) from None
-    msg = (
+            raise ValueError(
+                f"{where}: an event's time must be in seconds since 1970, got {quoted(value)}"
+            ) from None
+    raise TypeError(
         f"{where}: an event's time must be a datetime with a time zone, or the seconds since 1970, "
         f"got {quoted(value)}"
     )
-    raise TypeError(msg)
 
 
 @final
@@ -132,7 +118,6 @@ def hopping(size: float, step: float, *, time: Field | None = None, late: float 
         late: Seconds that a window stays open after its end, in event time.
 
     Raises:
-        TypeError: If an argument has the wrong type.
         ValueError: If a length is out of range.
     """
     return _windows("hopping", size, step, time, late)

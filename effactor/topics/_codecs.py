@@ -78,7 +78,6 @@ class Codec:
                 name of a type is its module and its name: `shop.prices:Price`.
 
         Raises:
-            TypeError: If one is not a type.
             ValueError: If two have the same name.
         """
         forms: dict[str, _Form] = {}
@@ -86,8 +85,9 @@ class Codec:
             other = forms.get(form.name, form)
             if other.type != form.type:
                 both = f"{named(other.type)} and {named(form.type)} are both called {form.name!r}"
-                msg = f"Codec: {both}; set a name with codec.with_({named(form.type)}, name=...)"
-                raise ValueError(msg)
+                raise ValueError(
+                    f"Codec: {both}; set a name with codec.with_({named(form.type)}, name=...)"
+                )
             forms[form.name] = form
         object.__setattr__(self, "_forms", tuple(forms.values()))
 
@@ -113,8 +113,9 @@ class Codec:
             ValueError: If another type has the name.
         """
         if (encode is None) is not (decode is None):
-            msg = f"codec.with_({named(type)}): set both functions, encode and decode, or neither"
-            raise TypeError(msg)
+            raise TypeError(
+                f"codec.with_({named(type)}): set both functions, encode and decode, or neither"
+            )
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(*self._forms, *forms)
 
@@ -190,8 +191,7 @@ class Codec:
         try:
             return read or json.Decoder(form.type, dec_hook=self._decode_part).decode
         except Exception as error:
-            msg = f"{_needs_functions(form.type)}; {error}"
-            raise TypeError(msg) from error
+            raise TypeError(f"{_needs_functions(form.type)}; {error}") from error
 
     def _encode_part(self, value: Any) -> Any:
         """Return what JSON can hold instead of a value that msgspec does not know."""
@@ -241,8 +241,9 @@ def _forms_of(given: Any) -> Iterator[_Form]:
         module = "" if cls.__module__ == "builtins" else f"{module_of(cls)}:"
         yield _Form(given, f"{module}{cls.__qualname__}")
     else:
-        msg = f"Codec: types must be classes, or such as list[Price], got {quoted(given)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"Codec: types must be classes, or such as list[Price], got {quoted(given)}"
+        )
 
 
 _KNOWN: Final = (
@@ -256,6 +257,7 @@ def _msgspec() -> Any:
     try:
         import msgspec
     except ModuleNotFoundError:
-        msg = "Codec needs msgspec: pip install 'effactor[topics]'"
-        raise ModuleNotFoundError(msg, name="msgspec") from None
+        raise ModuleNotFoundError(
+            "Codec needs msgspec: pip install 'effactor[topics]'", name="msgspec"
+        ) from None
     return msgspec

@@ -109,13 +109,6 @@ class ConsumerGroup(Generic[M]):
     ) -> Assigned | None:
         """Find the next messages for a member.
 
-        Args:
-            member: The member.
-            ends: How many messages each partition has had so far.
-            now: The time.
-            ahead: Whether it may be messages behind those that the member has not handled yet.
-            least: The least number for a new lease.
-
         Returns:
             The messages; None if there are none that this member may have now.
         """
@@ -160,10 +153,6 @@ class ConsumerGroup(Generic[M]):
         """Learn that a member has handled its messages before the offset *end*.
 
         Args:
-            member: The member.
-            assigned: The messages.
-            end: The offset.
-            now: The time.
             goes_on: Whether the member has gone on with the others, or given them back; None if it
                 waits for the result.
 
@@ -210,12 +199,7 @@ class ConsumerGroup(Generic[M]):
         return partition.holder == member and partition.lease == lease and partition.is_busy
 
     def resume(self, member: M, had: Mapping[int, tuple[int, int]]) -> None:
-        """Learn what a member has really got: others have been lost on their way to it.
-
-        Args:
-            member: The member.
-            had: The lease, and the offset behind the last message that it has, by partition.
-        """
+        """Learn what a member has really got: others have been lost on their way to it."""
         for number, partition in enumerate(self._partitions):
             if partition.holder == member and partition.is_busy:
                 lease, end = had.get(number, (None, 0))

@@ -34,7 +34,6 @@ class Publish(Operation[None]):
     __slots__ = ("key", "message", "topic")
 
     def __init__(self, topic: Topic[Any], message: Any, key: Key | None) -> None:
-        """Store the fields."""
         self.topic: Topic[Any] = topic
         self.message: Any = message
         self.key: Key | None = key
@@ -51,7 +50,6 @@ class Subscribers(Operation["tuple[ActorRef[Any], ...]"]):
     __slots__ = ("topic",)
 
     def __init__(self, topic: Topic[Any]) -> None:
-        """Store the topic."""
         self.topic: Topic[Any] = topic
 
     @override
@@ -83,20 +81,11 @@ class Subscribe(Operation[None]):
 
 
 def a_topic(where: str, given: Topic[M]) -> Topic[M]:
-    """Return the argument if it is a topic.
-
-    Args:
-        where: The name of the calling function, for the error.
-        given: The value to check.
-
-    Raises:
-        TypeError: If it is not a topic.
-    """
+    """Return the argument if it is a topic."""
     if isinstance(given, Topic):  # pyright: ignore[reportUnnecessaryIsInstance]
         return given
     hint = f"; write topic({given!r}, MessageType)" if isinstance(given, str) else ""
-    msg = f"{where}: topic must be a Topic, got {quoted(given)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"{where}: topic must be a Topic, got {quoted(given)}{hint}")
 
 
 def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Program[None]:
@@ -138,7 +127,6 @@ def free_publish_gather(
         `Succeeded(reply)`, or `FailedWith(error)`. A failure does not interrupt the other asks.
 
     Raises:
-        TypeError: If *topic* is not a topic, the message none of it, or *timeout* is not a number.
         ValueError: If *timeout* is negative or NaN.
     """
     a_topic("free_publish_gather", topic).key_of(message)
@@ -162,9 +150,6 @@ def free_subscribe(
 
     Returns:
         A program that returns None.
-
-    Raises:
-        TypeError: If *topic* is neither, or *ref* is not an `ActorRef`.
     """
     return _subscribe("free_subscribe", topic, ref, ends=False)
 
@@ -182,9 +167,6 @@ def free_unsubscribe(
 
     Returns:
         A program that returns None.
-
-    Raises:
-        TypeError: If *topic* is neither a topic nor a subscription, or *ref* is not an `ActorRef`.
     """
     return _subscribe("free_unsubscribe", topic, ref, ends=True)
 

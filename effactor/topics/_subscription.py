@@ -34,8 +34,7 @@ class Prefix:
     def __post_init__(self) -> None:
         """Refuse what is not a string."""
         if not isinstance(self.text, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"Prefix: text must be a string, got {quoted(self.text)}"
-            raise TypeError(msg)
+            raise TypeError(f"Prefix: text must be a string, got {quoted(self.text)}")
 
     def __call__(self, name: str) -> bool:
         """Return whether the topic's name starts with the text."""
@@ -73,38 +72,38 @@ class Subscription(Generic[M]):
         """Check the fields."""
         where = "Subscription"
         if isinstance(self.topics, str):
-            msg = (
+            raise TypeError(
                 f"{where}: topics must be a Topic, a Prefix or a function of a name, got "
                 f"{quoted(self.topics)}; write topic({quoted(self.topics)}, ...) or "
                 f"Prefix({quoted(self.topics)})"
             )
-            raise TypeError(msg)
         is_function = callable(self.topics) and not isinstance(self.topics, type)
         if not (is_function or hasattr(self.topics, "partitions")):
-            msg = (
+            raise TypeError(
                 f"{where}: topics must be a Topic, a Prefix or a function of a name, got "
                 f"{quoted(self.topics)}"
             )
-            raise TypeError(msg)
         if self.group is not None:
             if not isinstance(self.group, str) or not self.group:  # pyright: ignore[reportUnnecessaryIsInstance]
-                msg = f"{where}: group must be a non-empty string, got {quoted(self.group)}"
-                raise ValueError(msg)
+                raise ValueError(
+                    f"{where}: group must be a non-empty string, got {quoted(self.group)}"
+                )
             if not isinstance(self.topics, Topic):
-                msg = (
+                raise TypeError(
                     f"{where}: group {self.group!r} requires a single Topic, got "
                     f"{quoted(self.topics)}"
                 )
-                raise TypeError(msg)
             if self.own:
-                msg = f"{where}: own=True cannot be used with a group; leave one of them out"
-                raise ValueError(msg)
+                raise ValueError(
+                    f"{where}: own=True cannot be used with a group; leave one of them out"
+                )
         count(where, "tries", self.tries)
         number(where, "lease", self.lease, above=True)
         if self.undecodable not in _RULES:
             rules = " or ".join(map(repr, _RULES))
-            msg = f"{where}: undecodable must be {rules}, got {quoted(self.undecodable)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"{where}: undecodable must be {rules}, got {quoted(self.undecodable)}"
+            )
 
     def matches(self, name: str) -> bool:
         """Return whether the subscription includes the topic with this name."""
@@ -122,22 +121,13 @@ _RULES: Final[tuple[str, ...]] = get_args(Undecodable)
 
 
 def subscription_of(where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:
-    """Return a subscription, from a subscription or a topic.
-
-    Args:
-        where: The name of the calling function, for the error.
-        wanted: The value to check.
-
-    Raises:
-        TypeError: If it is neither.
-    """
+    """Return a subscription, from a subscription or a topic."""
     if isinstance(wanted, Subscription):
         return wanted
     if isinstance(wanted, Topic):  # pyright: ignore[reportUnnecessaryIsInstance]
         return Subscription(wanted)
     hint = "; write Subscription(...)" if callable(wanted) else ""
-    msg = f"{where}: expected a Topic or a Subscription, got {quoted(wanted)}{hint}"
-    raise TypeError(msg)
+    raise TypeError(f"{where}: expected a Topic or a Subscription, got {quoted(wanted)}{hint}")
 
 
 def route(

@@ -53,22 +53,19 @@ class Topic(Generic[Published]):
     def __post_init__(self) -> None:
         """Check the fields."""
         if not isinstance(self.name, str) or not _NAME.fullmatch(self.name):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise ValueError(
                 "topic: name must be 1 to 249 letters, digits or any of . _ - : =, got "
                 f"{quoted(self.name)}"
             )
-            raise ValueError(msg)
         classes = tuple(message_types(f"topic {self.name!r}", self.type))
         object.__setattr__(self, "classes", classes)
         if self.key is not None and not callable(self.key):
-            msg = (
+            raise TypeError(
                 f"topic {self.name!r}: key must be a function of a message, got {quoted(self.key)}"
             )
-            raise TypeError(msg)
         count(f"topic {self.name!r}", "partitions", self.partitions)
         if not isinstance(self.codec, Codec):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"topic {self.name!r}: codec must be a Codec, got {quoted(self.codec)}"
-            raise TypeError(msg)
+            raise TypeError(f"topic {self.name!r}: codec must be a Codec, got {quoted(self.codec)}")
 
     def key_of(self, message: Published, key: Key | None = None) -> Key | None:
         """Check a message and return its key.
@@ -85,18 +82,19 @@ class Topic(Generic[Published]):
             ValueError: If it has no key, and the topic keeps the last message of each.
         """
         if not isinstance(message, self.classes):
-            msg = f"topic {self.name!r} has messages of {named(self.type)}, got {quoted(message)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"topic {self.name!r} has messages of {named(self.type)}, got {quoted(message)}"
+            )
         if key is None and self.key is not None:
             key = self.key(message)
         if key is not None and not isinstance(key, str | int):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"topic {self.name!r}: a key must be a string or an integer, got {quoted(key)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"topic {self.name!r}: a key must be a string or an integer, got {quoted(key)}"
+            )
         if key is None and self.compact:
-            msg = (
+            raise ValueError(
                 f"topic {self.name!r} is compact, so each message needs a key: publish with key=..."
             )
-            raise ValueError(msg)
         return key
 
     def partition_of(self, key: Key) -> int:
@@ -151,8 +149,6 @@ def topic(
         The topic.
 
     Raises:
-        TypeError: If *type* is not a class of messages, *key* is not a function, or *partitions* is
-            not an integer.
         ValueError: If *name* is not allowed, or *partitions* less than 1.
     """
     if codec is None:

@@ -17,16 +17,7 @@ _STEP: Final = re.compile(r"\.(\w+)|\[(\d+)\]")
 
 
 def why_not(message: object, error: Exception, encode: Callable[[Any], object]) -> str:
-    """Return the reason why a message cannot be encoded or decoded.
-
-    Args:
-        message: The message.
-        error: What was raised.
-        encode: Raises an error for a part that cannot be encoded.
-
-    Returns:
-        The part, its value and the error.
-    """
+    """Return the reason why a message cannot be encoded or decoded."""
     text = error_text(error)
     # When msgspec decodes, it says where: "Expected `float`, got `str` - at `$.lines[0].price`".
     where = text.partition(" - at `")[2].partition("[...]")[0]

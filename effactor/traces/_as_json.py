@@ -59,9 +59,6 @@ def to_json(trace: Trace, indent: int | None) -> str:
 def jsonable(value: object) -> Any:
     """Turn a value into what JSON can say.
 
-    Args:
-        value: Any value.
-
     Returns:
         Plain data as it is; a value with fields as `{"type": ..., "fields": ...}`,
         without the fields that its repr hides; anything else as its repr, without

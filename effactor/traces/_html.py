@@ -26,11 +26,7 @@ def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
     """Show a value in notebooks, in pages exported from them, and in the console of IPython.
 
     Args:
-        text: The value as text.
         picture: The value as HTML; without it the text is shown.
-
-    Returns:
-        What IPython expects of `_repr_mimebundle_`.
     """
     shown = f'<pre style="white-space:pre;overflow-x:auto;line-height:1.25">{escape(text)}</pre>'
     return {"text/plain": text, "text/html": picture or shown}
@@ -38,9 +34,6 @@ def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
 
 def sequence(records: Sequence[TraceRecord]) -> str:
     """Draw records as a sequence diagram.
-
-    Args:
-        records: The records, in order.
 
     Returns:
         An element of HTML with an SVG picture: a column for each participant, and a row for

@@ -84,14 +84,7 @@ def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None =
 
 
 def label(record: TraceRecord) -> str:
-    """Return the label of an arrow.
-
-    Args:
-        record: A record of one of the kinds in `ARROWS`.
-
-    Returns:
-        Text such as `Look('tea')`.
-    """
+    """Return the label of an arrow."""
     if record.kind == "spawn":
         return f"spawn {made_by(record.subject)}"
     if record.kind == "stop":
@@ -103,9 +96,6 @@ def label(record: TraceRecord) -> str:
 
 def escaped(text: str) -> str:
     """Make a text safe anywhere in a sequence diagram.
-
-    Args:
-        text: Any text.
 
     Returns:
         One line, cut to 60 characters, of letters, digits, harmless signs and

@@ -29,16 +29,7 @@ _MARKER: Final = (
 
 
 def picture(width: float, height: float, parts: Iterable[str]) -> str:
-    """Put the parts of a picture together.
-
-    Args:
-        width: Its width in pixels.
-        height: Its height in pixels.
-        parts: Elements of SVG.
-
-    Returns:
-        The source of the picture.
-    """
+    """Put the parts of a picture together."""
     size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
     start = f'<svg xmlns="http://www.w3.org/2000/svg" class="effactor" {size} role="img">'
     return "".join([start, f"<style>{_STYLE}</style>", _MARKER, *parts, "</svg>"])
@@ -47,32 +38,11 @@ def picture(width: float, height: float, parts: Iterable[str]) -> str:
 def line(
     x: float, y: float, to_x: float, to_y: float, *, arrow: bool = False, kind: str = "l"
 ) -> str:
-    """Draw a straight line.
-
-    Args:
-        x: Where it starts.
-        y: Where it starts.
-        to_x: Where it ends.
-        to_y: Where it ends.
-        arrow: Whether it ends in an arrow.
-        kind: `l` for a solid line, `d` for a dashed one, `g` for a dotted grey one.
-
-    Returns:
-        An element of SVG.
-    """
+    """Draw a straight line."""
     end = ' marker-end="url(#a)"' if arrow else ""
     return f'<path class="{kind}"{end} d="M{x:.1f} {y:.1f}L{to_x:.1f} {to_y:.1f}"/>'
 
 
 def words(text: str, x: float, y: float) -> str:
-    """Write a text.
-
-    Args:
-        text: One line.
-        x: Where it starts.
-        y: The line on which its letters stand.
-
-    Returns:
-        An element of SVG.
-    """
+    """Write a text."""
     return f'<text x="{x:.1f}" y="{y:.1f}">{escape(text)}</text>'

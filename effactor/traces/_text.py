@@ -21,9 +21,6 @@ _OUTCOMES: Final = frozenset({"reply", "started", "failure"})
 def to_text(records: Sequence[TraceRecord]) -> str:
     """Write records as a tree.
 
-    Args:
-        records: The records, in order.
-
     Returns:
         The participant that acts, and a branch for each of its operations. What
         happened inside a `named` program, and an outcome that comes at once, are

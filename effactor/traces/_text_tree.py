@@ -14,9 +14,6 @@ def branches(lines: Sequence[tuple[int, str]]) -> list[str]:
     Args:
         lines: Depth and text of each line, a parent before its children; 0 is right
             below the title.
-
-    Returns:
-        The lines with their branches in front.
     """
     # From below: only there is it known whether a branch goes on.
     drawn: list[str] = []

@@ -26,7 +26,6 @@ def shown(value: object, width: int = 120) -> str:
     """Return the text of a value: one line, shortened, without memory addresses.
 
     Args:
-        value: Any value.
         width: Most characters.
 
     Returns:
@@ -47,7 +46,6 @@ def brief(value: object, width: int = 60) -> str:
     """Return the short text of a message, without the names of its fields.
 
     Args:
-        value: Any value.
         width: Most characters.
 
     Returns:
@@ -62,14 +60,7 @@ def brief(value: object, width: int = 60) -> str:
 
 
 def sentence(record: TraceRecord) -> str:
-    """Describe a record in words, without its source.
-
-    Args:
-        record: Any record.
-
-    Returns:
-        Text such as `ask /inventory Look('tea')`.
-    """
+    """Describe a record in words, without its source."""
     target, subject = record.target, record.subject
     match record.kind:
         case "ask" | "tell":
@@ -113,28 +104,14 @@ def sentence(record: TraceRecord) -> str:
 
 
 def made_by(factory: Any) -> str:
-    """Name what makes an actor.
-
-    Args:
-        factory: A class or a function, perhaps with some arguments given already.
-
-    Returns:
-        Its name.
-    """
+    """Name what makes an actor."""
     while isinstance(factory, partial):
         factory = factory.func
     return shown(factory)
 
 
 def seconds(value: Any) -> str:
-    """Write a duration.
-
-    Args:
-        value: Seconds.
-
-    Returns:
-        Text such as `1.5 s`.
-    """
+    """Write a duration."""
     return f"{value:g} s" if isinstance(value, int | float) else shown(value)
 
 

@@ -56,8 +56,9 @@ class MessageHandlerContext:
         """
         agent = _HANDLING.get()
         if agent is None:
-            msg = "MessageHandlerContext.agent_id: no handler of an agent is running here"
-            raise RuntimeError(msg)
+            raise RuntimeError(
+                "MessageHandlerContext.agent_id: no handler of an agent is running here"
+            )
         return agent
 
     @staticmethod
@@ -101,9 +102,8 @@ class AgentInstantiationContext:
 def _building() -> tuple[AgentEngine, AgentId]:
     context = _BUILDING.get()
     if context is None:
-        msg = (
+        raise RuntimeError(
             "an agent is made by its engine: register a function that makes it, as in "
             'await MyAgent.register(engine, "my_agent", lambda: MyAgent("..."))'
         )
-        raise RuntimeError(msg)
     return context

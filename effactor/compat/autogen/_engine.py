@@ -54,7 +54,6 @@ class LocalAgentEngine(Messages):
         idle_seconds: float | None = None,
         middlewares: Sequence[Middleware] = (),
     ) -> None:
-        """Create an engine without agents."""
         observer = Observer(tracer_provider, ignores_errors=ignore_unhandled_exceptions)
         agents = Agents(self)
         super().__init__(agents, Actors(agents, observer, idle_seconds, middlewares), observer)
@@ -142,8 +141,7 @@ class LocalAgentEngine(Messages):
             RuntimeError: If the engine already runs, or there is no running event loop.
         """
         if self._runs:
-            msg = "Engine is already started"
-            raise RuntimeError(msg)
+            raise RuntimeError("Engine is already started")
         self._actors.system.bind()  # not where the first message comes from: maybe another thread
         self._runs = True
         self._turns.end(closed=False)
@@ -164,8 +162,7 @@ class LocalAgentEngine(Messages):
                 if self._runs
                 else "was closed"
             )
-            msg = f"process_next: the engine {why}"
-            raise RuntimeError(msg)
+            raise RuntimeError(f"process_next: the engine {why}")
         self._observer.raise_errors()
         await self._turns.come()
         self._turns.take()
@@ -225,7 +222,6 @@ class LocalAgentEngine(Messages):
 
     async def _stop(self, mode: ShutdownMode) -> None:
         if not self._runs:
-            msg = "Engine is not started"
-            raise RuntimeError(msg)
+            raise RuntimeError("Engine is not started")
         self._runs = not await self._actors.end(mode) and self._runs
         self._observer.raise_errors()

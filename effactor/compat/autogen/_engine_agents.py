@@ -33,26 +33,19 @@ class Agents:
         self.built: dict[AgentId, Agent] = {}
 
     def register(self, type_: str, builder: Any, expected: type[Any] | None) -> None:
-        """Take the builder of a new type.
-
-        Raises:
-            ValueError: If the type has one.
-            TypeError: If it takes other arguments than none, or the engine and the id.
-        """
+        """Take the builder of a new type."""
         if type_ in self._builders:
-            msg = f"register_agent_builder: the type {type_!r} is already registered"
-            raise ValueError(msg)
+            raise ValueError(f"register_agent_builder: the type {type_!r} is already registered")
         try:
             parameters = inspect.signature(builder).parameters.values()
             takes = sum(each.default is each.empty for each in parameters)
         except (TypeError, ValueError):
             takes = -1
         if takes not in {0, 2}:
-            msg = (
+            raise TypeError(
                 "register_agent_builder: agent_builder must be a function without arguments that "
                 f"returns an agent, got {quoted(builder)}; write lambda: MyAgent(...)"
             )
-            raise TypeError(msg)
         if takes:
             text = (
                 "an agent builder with the parameters engine and id is deprecated; use a builder "
@@ -62,16 +55,11 @@ class Agents:
         self._builders[type_] = (builder, takes, expected)
 
     def check(self, where: str, type_: str) -> None:
-        """Refuse a type that has no builder.
-
-        Raises:
-            LookupError: If it has none; it names those that are similar.
-        """
+        """Refuse a type that has no builder."""
         if type_ not in self._builders:
             nearest = difflib.get_close_matches(type_, self._builders, 3, 0.5)
             hint = f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
-            msg = f"{where}: no agents of type {type_!r} are registered{hint}"
-            raise LookupError(msg)
+            raise LookupError(f"{where}: no agents of type {type_!r} are registered{hint}")
 
     def begin(self, agent_id: AgentId) -> Agent | None:
         """Return the agent of an id, built if need be; None if only `find` can say what it is.
@@ -117,11 +105,10 @@ class Agents:
         _, _, expected = self._builders[agent_id.type]
         expected = expected or Agent
         if not isinstance(agent, expected):
-            msg = (
+            raise ValueError(  # noqa: TRY004 - AutoGen raises it, too
                 f"the builder of {agent_id.type!r} must return an agent of the class "
                 f"{expected.__name__}, got {quoted(agent)}"
             )
-            raise ValueError(msg)  # noqa: TRY004 - AutoGen raises it, too
         return agent
 
     async def forget(self, agent_id: AgentId) -> None:

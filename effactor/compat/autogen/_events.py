@@ -95,10 +95,6 @@ class MessageSerializer(Protocol[M_contra]):
 def payload_of(message: Any, serializers: dict[str, MessageSerializer[Any]]) -> str:
     """Write a message for the log.
 
-    Args:
-        message: The message.
-        serializers: Those that are registered, by the names of their classes.
-
     Returns:
         What the serializer of its class returns; without one, its fields as JSON, but for those
         that its repr hides.

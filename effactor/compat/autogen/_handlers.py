@@ -55,19 +55,15 @@ class HandlerDecorator:
 
         Returns:
             The method; without one, a decorator.
-
-        Raises:
-            TypeError: If *method* is not an `async def` function.
         """
 
         def marked(method: Any) -> Any:
             handler = Handler(method, self.is_rpc, match)
             if not iscoroutinefunction(unwrap(method)):
-                msg = (
+                raise TypeError(
                     f"@message_handler: expected an `async def` method, got {quoted(method)}; "
                     "write a condition as match=..."
                 )
-                raise TypeError(msg)
             setattr(method, _MARK, handler)
             return method
 
@@ -107,17 +103,7 @@ def never_waits(method: Any) -> bool:
 
 
 def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[Handler, ...]]:
-    """Find the handlers of a class, inherited ones included.
-
-    Args:
-        cls: A class of agents.
-
-    Returns:
-        Those of each class of messages, in alphabetical order.
-
-    Raises:
-        TypeError: If a handler has no parameter whose annotation names its messages.
-    """
+    """Find the handlers of a class, inherited ones included."""
     found: dict[type[Any], tuple[Handler, ...]] = {}
     for name in dir(cls):
         method: Any = getattr(cls, name, None)
@@ -128,11 +114,10 @@ def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[Handler, ...]]:
         try:
             kinds = annotated_types(where, cls, method, message_parameter(method))
         except TypeError as error:
-            msg = (
+            raise TypeError(
                 f"@message_handler: the annotation of the first parameter of {where} must name "
                 "its messages, as in `message: Order`, by classes that are known at run time"
-            )
-            raise TypeError(msg) from error
+            ) from error
         for kind, _priority in kinds:
             # Not the marked function: another decorator may have wrapped it.
             found[kind] = (*found.get(kind, ()), replace(handler, method=method))

@@ -30,7 +30,6 @@ class AgentHost(Actor[Delivery | Wake]):
     _agent: Agent
 
     def __init__(self, agents: Agents, observer: Observer, agent_id: AgentId) -> None:
-        """Take the agent, if it is there."""
         self._agents = agents
         self._observer = observer
         self._id = agent_id

@@ -44,7 +44,6 @@ class AgentId(_TypeAndKey):
 
     Raises:
         ValueError: If the type is not a valid name.
-        TypeError: If the key is not a string.
     """
 
     __slots__ = ()
@@ -87,7 +86,6 @@ class MessageChannel:
 
     Raises:
         ValueError: If the topic has other characters than letters, digits and `_-.:=`, or none.
-        TypeError: If the source is not a string.
     """
 
     topic: str
@@ -135,19 +133,16 @@ def DefaultTopicId(topic: str = "default", source: str | None = None) -> Message
 
 def _check(what: str, given: Any, allowed: re.Pattern[str] | None) -> None:
     if not isinstance(given, str):
-        msg = f"{what} must be a string, got {quoted(given)}"
-        raise TypeError(msg)
+        raise TypeError(f"{what} must be a string, got {quoted(given)}")
     if allowed is not None and not allowed.fullmatch(given):
         others = "'_', '-', '.', ':' and '='" if allowed is _TOPIC else "'_', '-' and '.'"
-        msg = f"{what} must consist of letters, digits, {others}, got {quoted(given)}"
-        raise ValueError(msg)
+        raise ValueError(f"{what} must consist of letters, digits, {others}, got {quoted(given)}")
 
 
 def _parts(what: str, text: str) -> tuple[str, str]:
     name, slash, rest = text.partition("/")
     if not slash:
-        msg = (
+        raise ValueError(
             f"{what}.from_str: expected a text with a slash, as str() writes it, got {quoted(text)}"
         )
-        raise ValueError(msg)
     return name, rest

@@ -73,8 +73,7 @@ class Messages:
             ActorStopped: If the engine stops before the handler starts, or is closed.
         """
         if not isinstance(recipient, AgentId):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"send_message: recipient must be an AgentId, got {quoted(recipient)}"
-            raise TypeError(msg)
+            raise TypeError(f"send_message: recipient must be an AgentId, got {quoted(recipient)}")
         self._agents.check("send_message", recipient.type)
         delivery = self._delivery(message, None, sender, cancellation_token, message_id)
         if self._observer.is_wanted:
@@ -108,11 +107,10 @@ class Messages:
         still receive the message. The arguments are those of `send_message`.
         """
         if not isinstance(message_channel, MessageChannel):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise TypeError(
                 "publish_message: message_channel must be a MessageChannel such as "
                 f"DefaultTopicId(), got {quoted(message_channel)}"
             )
-            raise TypeError(msg)
         delivery = self._delivery(message, message_channel, sender, cancellation_token, message_id)
         if self._observer.is_wanted:
             self._observer.published(delivery, self._publish)
@@ -190,17 +188,14 @@ class Messages:
 
         Raises:
             ValueError: If there is already a subscription with this id.
-            TypeError: If it is not a subscription.
         """
         if not isinstance(getattr(subscription, "id", None), str):
-            msg = (
+            raise TypeError(
                 "subscribe: subscription must be one such as TopicSubscription(topic, agent_type), "
                 f"got {quoted(subscription)}"
             )
-            raise TypeError(msg)
         if subscription.id in self._subscriptions:
-            msg = f"subscribe: the subscription {subscription.id!r} already exists"
-            raise ValueError(msg)
+            raise ValueError(f"subscribe: the subscription {subscription.id!r} already exists")
         self._subscribe(self._subscriptions | {subscription.id: subscription})
 
     async def unsubscribe(self, id: str) -> None:  # noqa: A002 - the name that AutoGen has for it
@@ -210,8 +205,7 @@ class Messages:
             LookupError: If there is no such subscription.
         """
         if id not in self._subscriptions:
-            msg = f"unsubscribe: there is no subscription {quoted(id)}"
-            raise LookupError(msg)
+            raise LookupError(f"unsubscribe: there is no subscription {quoted(id)}")
         self._subscribe({name: each for name, each in self._subscriptions.items() if name != id})
 
     def register_msg_serializer(

@@ -46,15 +46,12 @@ class Observer:
         return self._tracing is not None or _EVENTS.isEnabledFor(logging.INFO)
 
     def register(self, serializers: Iterable[MessageSerializer[Any]]) -> None:
-        """Use serializers for the log.
-
-        Raises:
-            ValueError: If the class of one has another one already.
-        """
+        """Use serializers for the log."""
         for each in serializers:
             if self._serializers.setdefault(each.type_name, each) is not each:
-                msg = f"register_msg_serializer: {each.type_name!r} already has a serializer"
-                raise ValueError(msg)
+                raise ValueError(
+                    f"register_msg_serializer: {each.type_name!r} already has a serializer"
+                )
 
     # ------------------------------------------------------------ messages
 
@@ -161,5 +158,6 @@ class Observer:
         if len(errors) == 1:
             raise errors[0]
         if errors:
-            msg = "handlers of published messages failed, or agents failed to close"
-            raise ExceptionGroup(msg, errors)
+            raise ExceptionGroup(
+                "handlers of published messages failed, or agents failed to close", errors
+            )

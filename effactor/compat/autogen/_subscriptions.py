@@ -82,11 +82,6 @@ def recipients(
 ) -> tuple[tuple[AgentId, ...], dict[str, Exception]]:
     """List who receives what is published on a channel.
 
-    Args:
-        subscriptions: All subscriptions, in their order.
-        message_channel: The channel.
-        check: Raises an exception for a type of agents that there is not.
-
     Returns:
         Each agent once, in the order of its first subscription; and the exceptions of
         subscriptions, by their ids.

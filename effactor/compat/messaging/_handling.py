@@ -28,8 +28,6 @@ async def respond(
     """Call a handler, and make a response from its result.
 
     Args:
-        handler: An `async` function.
-        message: Its argument.
         timeout: Time limit in seconds; None for no limit.
 
     Returns:

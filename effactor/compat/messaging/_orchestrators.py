@@ -74,7 +74,6 @@ class AsyncOrchestrator:
 
         Raises:
             RuntimeError: If the orchestrator has started.
-            TypeError: If it is not an agent.
         """
         if isinstance(agent, type) or not isinstance(agent, AsyncAgentProtocol):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(

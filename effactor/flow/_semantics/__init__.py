@@ -35,15 +35,7 @@ if TYPE_CHECKING:
 
 
 def program_of(flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
-    """Convert a flow to a program.
-
-    Args:
-        flow: The flow.
-        given: Its input.
-
-    Returns:
-        The program.
-    """
+    """Convert a flow to a program."""
     if type(flow) is nodes.Agent:  # the usual way to run one agent: nothing else to prepare
         return Named(agents.agent(flow, given, _ALONE), "flow")
     return Named(FlatMap(Pure(given), Whole(flow)), "flow")
@@ -55,7 +47,6 @@ class Whole(FunctionValue):
     __slots__ = ("flow",)
 
     def __init__(self, flow: Flow[Any, Any]) -> None:
-        """Store the flow."""
         self.flow: Flow[Any, Any] = flow
 
     def __call__(self, given: Any) -> Program[Any, Exception]:

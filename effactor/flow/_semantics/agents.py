@@ -41,14 +41,8 @@ def together(
     """Run flows concurrently, each with its input.
 
     Args:
-        flows: The flows.
-        inputs: As many inputs.
-        place: Where.
         node: Makes the program that runs several programs. It fails with the first failure. It
             returns the result of one program, or a tuple or list of all results.
-
-    Returns:
-        The program.
     """
     if place.permits or any(type(flow) is not nodes.Agent for flow in flows):
         runs = (place.run(flow, given) for flow, given in zip(flows, inputs, strict=True))

@@ -64,10 +64,6 @@ def with_background(
 ) -> Program[Any, Exception]:
     """Run a flow, and what it starts in the background.
 
-    Args:
-        main: The flow's program, which puts the programs to start into the queue.
-        programs: The queue.
-
     Returns:
         A program that returns or fails as *main* does, after all of these have ended. An interrupt
         ends them, too.

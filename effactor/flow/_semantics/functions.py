@@ -22,10 +22,6 @@ def call(function: Callable[..., Any], *given: Any) -> Program[Any, Exception]:
 
     Args:
         function: A `def` is called now, also in a dry run; an `async def` is called by the program.
-        given: Its arguments.
-
-    Returns:
-        A program that returns what the function returns, and fails with what it raises.
     """
     if _is_async(function):
         return _declared(Call(function, given, {}))
@@ -45,15 +41,7 @@ def call(function: Callable[..., Any], *given: Any) -> Program[Any, Exception]:
 
 
 def test(predicate: Callable[[Any], Any], value: Any) -> Program[bool, Exception]:
-    """Call a predicate.
-
-    Args:
-        predicate: The function.
-        value: What it is asked about.
-
-    Returns:
-        A program that returns whether what it returns is true. Asking that may raise: arrays do.
-    """
+    """Call a predicate."""
     return FlatMap(call(predicate, value), lambda answer: call(bool, answer))
 
 

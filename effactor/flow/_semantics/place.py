@@ -35,10 +35,6 @@ class Place(NamedTuple):
     def run(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
         """Run a part of the flow here.
 
-        Args:
-            flow: The part.
-            given: Its input.
-
         Returns:
             A program that expands the part when it runs, so that no flow is too deep.
         """
@@ -46,10 +42,6 @@ class Place(NamedTuple):
 
     def expand(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
         """Expand one node now: for functions that a program calls while it runs.
-
-        Args:
-            flow: The node.
-            given: Its input.
 
         Returns:
             The program that it means.

@@ -20,14 +20,7 @@ def is_list(value: object) -> TypeIs[list[Any]]:
 
 
 def is_data(value: object) -> bool:
-    """Return whether JSON gives back the same value.
-
-    Args:
-        value: Any object.
-
-    Returns:
-        False also for numbers that are none, and for what contains itself.
-    """
+    """Return whether JSON gives back the same value."""
     try:
         json.dumps(value, allow_nan=False)
     except (TypeError, ValueError, RecursionError):

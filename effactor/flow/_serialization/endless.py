@@ -31,11 +31,6 @@ def endless(
 ) -> Endless | None:
     """Look for a part that no reader comes to the end of.
 
-    Args:
-        whole: What is to be read. The same object may stand in several places.
-        inside: Lists the parts of a part.
-        size: Measures a part without those.
-
     Returns:
         The first that was found; None if there is none.
     """

@@ -73,7 +73,6 @@ def from_json(text: str, registry: Names) -> Flow[Any, Any]:
 
     Raises:
         BadFlow: If it is not JSON, or not a flow.
-        TypeError: If *text* is not a string, or *registry* is not a registry.
     """
     _a_text("from_json", text)
     return _of_json(text, Reading(registry_of("from_json", registry)))
@@ -105,7 +104,6 @@ def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
 
     Raises:
         BadFlow: If it is not YAML, or not a flow. The error names the lines.
-        TypeError: If *text* is not a string, or *registry* is not a registry.
         ModuleNotFoundError: If PyYAML is not installed.
     """
     _a_text("from_yaml", text)
@@ -140,14 +138,6 @@ def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
 def check_text(text: str, registry: Names, *, is_json: bool = False) -> tuple[Problem, ...]:
     """Find type errors in a flow in a text, without running it.
 
-    Args:
-        text: A flow as YAML or JSON.
-        registry: As for `from_dict`.
-        is_json: Whether it is JSON.
-
-    Returns:
-        The problems, in the order of the steps.
-
     Raises:
         BadFlow: If the text is not a flow.
     """
@@ -168,14 +158,16 @@ def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 def _a_text(where: str, text: Any) -> None:
     if not isinstance(text, str):
-        msg = f"{where}: text must be a string, got {quoted(text)}; for a file use path.read_text()"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: text must be a string, got {quoted(text)}; for a file use path.read_text()"
+        )
 
 
 def _yaml(where: str) -> Any:
     try:
         import yaml
     except ModuleNotFoundError:
-        msg = f"{where} needs PyYAML: pip install 'effactor[yaml]'"
-        raise ModuleNotFoundError(msg, name="yaml") from None
+        raise ModuleNotFoundError(
+            f"{where} needs PyYAML: pip install 'effactor[yaml]'", name="yaml"
+        ) from None
     return yaml

@@ -85,8 +85,7 @@ class Registry(Mapping[str, Any]):
             self._given |= source
         else:
             given = f"got {quoted(source)}{_instead(source)}"
-            msg = f"Registry: sources must be modules or mappings of names, {given}"
-            raise TypeError(msg)
+            raise TypeError(f"Registry: sources must be modules or mappings of names, {given}")
 
     def _find(self, value: Any, whole: str | None, name: str = "") -> None:
         if whole is None or self._found.setdefault(whole, value) is not value:
@@ -187,9 +186,6 @@ def _short(qualified_name: str) -> str:
 def qualified(value: Any) -> str | None:
     """Return the name by which an object can be found everywhere.
 
-    Args:
-        value: Any object.
-
     Returns:
         Its module and its place in it; None for what has none, such as a lambda or the method of
         an object.
@@ -203,25 +199,15 @@ def qualified(value: Any) -> str | None:
 
 
 def registry_of(where: str, names: Any) -> Registry:
-    """Return a registry of whatever stands for one.
-
-    Args:
-        where: The name of the calling function, for the error.
-        names: The value to check.
-
-    Returns:
-        The registry.
-
-    Raises:
-        TypeError: If it stands for none.
-    """
+    """Return a registry of whatever stands for one."""
     if isinstance(names, Registry):
         return names
     if isinstance(names, Mapping | ModuleType):
         return Registry(names)  # pyright: ignore[reportUnknownArgumentType]
     given = f"got {quoted(names)}{_instead(names)}"
-    msg = f"{where}: registry must be a Registry, a mapping of names, or a module, {given}"
-    raise TypeError(msg)
+    raise TypeError(
+        f"{where}: registry must be a Registry, a mapping of names, or a module, {given}"
+    )
 
 
 def _always() -> tuple[Any, ...]:

@@ -78,14 +78,7 @@ def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
 
 
 def written_place(way: Way) -> str:
-    """Write the way to a place in a document.
-
-    Args:
-        way: Keys and indices.
-
-    Returns:
-        Text such as `flow[2].map`.
-    """
+    """Write the way to a place in a document."""
     text = "".join(
         f".{one_line(each, _KEY)}" if isinstance(each, str) else f"[{quoted(each, _KEY)}]"
         for each in way
@@ -111,11 +104,7 @@ class Reading:
         self._parts: dict[str, Flow[Any, Any]] = {}
 
     def document(self, data: Any) -> Flow[Any, Any]:
-        """Read the whole.
-
-        Raises:
-            BadFlow: If anything is wrong.
-        """
+        """Read the whole."""
         found = self._document(data)
         if self._problems:
             raise BadFlow(tuple(self._problems))

@@ -28,9 +28,6 @@ _LONGEST: Final = 1_000
 def written(schedule: Schedule[Any]) -> str | None:
     """Write a schedule down.
 
-    Args:
-        schedule: The schedule.
-
     Returns:
         Its text; None if no text says the same, as of a schedule with a function in it, or if it
         is longer than `read` permits.
@@ -47,25 +44,19 @@ def read(text: str) -> Schedule[Any]:
 
     Args:
         text: Such as `exponential(0.1) & recurs(3)`.
-
-    Returns:
-        The schedule.
-
-    Raises:
-        ValueError: If it is none; it says what is not understood.
-        TypeError: If a function does not take these arguments.
     """
     if len(text) > _LONGEST:
-        msg = f"a schedule has at most {_LONGEST:,} characters, got {len(text):,}"
-        raise ValueError(msg)
+        raise ValueError(f"a schedule has at most {_LONGEST:,} characters, got {len(text):,}")
     try:
         value = _evaluated(ast.parse(text.strip(), mode="eval").body, text)
     except (SyntaxError, MemoryError, RecursionError):  # the last two if it is nested too deep
-        msg = f"{quoted(text)} is not a schedule; write for example exponential(0.1) & recurs(3)"
-        raise ValueError(msg) from None
+        raise ValueError(
+            f"{quoted(text)} is not a schedule; write for example exponential(0.1) & recurs(3)"
+        ) from None
     if not isinstance(value, Schedule):
-        msg = f"{quoted(text)} is not a schedule; write a number without quotes"
-        raise ValueError(msg)  # noqa: TRY004 - it is the text that is wrong
+        raise ValueError(  # noqa: TRY004 - it is the text that is wrong
+            f"{quoted(text)} is not a schedule; write a number without quotes"
+        )
     return value  # pyright: ignore[reportUnknownVariableType]
 
 
@@ -83,13 +74,13 @@ def _evaluated(expression: ast.expr, text: str) -> Any:
             schedule: Any = _evaluated(owner, text)
             if Schedule not in type(schedule).__mro__:
                 what = quoted(ast.unparse(owner))
-                msg = f"{what} in {quoted(text)} is not a schedule, and has no {name}"
-                raise ValueError(msg)
+                raise ValueError(f"{what} in {quoted(text)} is not a schedule, and has no {name}")
             function = getattr(schedule, name)
         case _:
             what = f"{quoted(ast.unparse(expression))} in {quoted(text)}"
-            msg = f"{what} is unknown; the functions are {', '.join(sorted(_FUNCTIONS))}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"{what} is unknown; the functions are {', '.join(sorted(_FUNCTIONS))}"
+            )
     arguments = [_evaluated(argument, text) for argument in expression.args]
     # Of **names the keyword is None, which no function takes.
     named: Any = {each.arg: _evaluated(each.value, text) for each in expression.keywords}

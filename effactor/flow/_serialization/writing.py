@@ -43,7 +43,6 @@ def to_dict(flow: Flow[Any, Any], registry: Names | None = None) -> dict[str, An
 
     Raises:
         BadFlow: If an object in the flow has no name, such as a lambda. The error lists all places.
-        TypeError: If *flow* is not a flow, or *registry* is not a registry.
     """
     names = None if registry is None else registry_of("to_dict", registry)
     return _Writing(names).document(a_flow("to_dict", "flow", flow))

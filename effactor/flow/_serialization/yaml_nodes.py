@@ -32,7 +32,6 @@ def line_of(tree: Any, way: tuple[object, ...]) -> int:
 
     Args:
         tree: The first node; None for an empty text.
-        way: Keys and indices.
 
     Returns:
         The line's number, from 1.

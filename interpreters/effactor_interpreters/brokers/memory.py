@@ -35,7 +35,6 @@ class MemoryBroker(Broker):
     """
 
     def __init__(self, *, capacity: int = 100_000, encode: bool = False) -> None:
-        """Create a broker without messages."""
         self._capacity = count("MemoryBroker", "capacity", capacity)
         self._encode = encode
         self._listeners: tuple[Listener, ...] = ()
@@ -92,11 +91,10 @@ class MemoryBroker(Broker):
         """
         loop = asyncio.get_running_loop()
         if self._loop is not loop and self._loop is not None and not self._loop.is_closed():
-            msg = (
+            raise RuntimeError(
                 "a MemoryBroker can be used in only one event loop, but another event loop "
                 "already uses it"
             )
-            raise RuntimeError(msg)
         self._loop = loop
         self._listeners = *self._listeners, listener
 
@@ -165,17 +163,12 @@ class _Log:
         return [kept.end for kept in self.partitions]
 
     def check(self, topic: Topic[Any]) -> None:
-        """Refuse a topic with another number of partitions.
-
-        Raises:
-            ValueError: If it has another one.
-        """
+        """Refuse a topic with another number of partitions."""
         if len(self.partitions) != topic.partitions:
-            msg = (
+            raise ValueError(
                 f"topic {topic.name!r} has {len(self.partitions)} partitions, not "
                 f"{topic.partitions}; use the same number everywhere"
             )
-            raise ValueError(msg)
 
     def append(self, topic: Topic[Any], message: Any, key: Key | None) -> tuple[Any, ...]:
         """Keep a message; return the one for which there is no room any more, or nothing."""

@@ -42,36 +42,27 @@ class Answers:
 
         Args:
             answers: None, or a mapping.
-
-        Raises:
-            TypeError: If it is something else, or a stub can be no answer.
         """
         if not isinstance(answers, Mapping | None):
-            msg = (
+            raise TypeError(
                 "dry_run: answers must be a mapping from messages, message types or functions to "
                 f"replies, such as {{Look: 3}}, got {quoted(answers)}"
             )
-            raise TypeError(msg)
         self.stubs: dict[Any, Any] = dict(answers or {})  # pyright: ignore[reportUnknownArgumentType]
         for key, stub in self.stubs.items():
             name = key.__qualname__ if isinstance(key, type) else quoted(key)
             if isinstance(stub, type):
-                msg = (
+                raise TypeError(
                     f"dry_run: the answer for {name} must be an instance or a function, got the "
                     f"class {stub.__qualname__}; to use the class itself, write "
                     f"pure({stub.__qualname__})"
                 )
-                raise TypeError(msg)
             if inspect.iscoroutine(stub):
                 stub.close()
                 raise _asynchronous(name)
 
     def find(self, operation: Any, subject: Any = NO_STUB) -> Any:
         """Find the stub for an operation.
-
-        Args:
-            operation: The operation.
-            subject: Its message, effect or function, if it has one.
 
         Returns:
             The stub by the operation's value, else by the subject's value, else by
@@ -89,9 +80,6 @@ class Answers:
 
     def of_actor(self, actor: Any) -> Any:
         """Find the stub for the output of an agent.
-
-        Args:
-            actor: Its class, or the function that makes it.
 
         Returns:
             The stub by the function, or by the class or the nearest base; `NO_STUB` if there is
@@ -113,17 +101,10 @@ def _keys(operation: Any, subject: Any) -> Iterator[Any]:
 def resolve(stub: Any, *args: Any, **kwargs: Any) -> Any:
     """Return the answer that a stub gives.
 
-    Args:
-        stub: A function, an exception, `pure(...)`, `fail(...)` or a plain answer.
-        args: Arguments for a function.
-        kwargs: Keyword arguments for it.
-
     Returns:
         The answer; `pure(...)` and other programs as they are.
 
     Raises:
-        Refused: For `fail(...)`.
-        Abandoned: If the answer is asynchronous.
         BaseException: The exception that the stub is, returns or raises.
     """
     answer: Any = stub
@@ -142,14 +123,8 @@ def resolve(stub: Any, *args: Any, **kwargs: Any) -> Any:
 def value_of(answer: Any) -> Any:
     """Return the value of an answer where it must not be a program.
 
-    Args:
-        answer: What `resolve` returned.
-
     Returns:
         The value of `pure(value)`; else the answer itself.
-
-    Raises:
-        Abandoned: If it is another program.
     """
     if class_of(answer) is Pure:
         return answer.value

@@ -15,22 +15,12 @@ if TYPE_CHECKING:
 
 
 def effect_answer(effect: Any) -> Any:
-    """Return the type of an effect's result.
-
-    Args:
-        effect: An instance of a subclass of `Effect[R]`.
-
-    Returns:
-        `R`, or `Any` where the class does not say.
-    """
+    """Return the type of an effect's result."""
     return (arguments_of(effect.__class__, Effect) or (Any,))[0]
 
 
 def call_answer(function: Callable[..., Any]) -> Any:
     """Return the type that a function says it returns.
-
-    Args:
-        function: Any function, `async def` or not.
 
     Returns:
         The annotation, inside `Awaitable` and the like; `Any` if there is none.
@@ -51,14 +41,7 @@ def call_answer(function: Callable[..., Any]) -> Any:
 
 
 def actor_name(factory: Any) -> str:
-    """Name the class of the actors that a factory makes.
-
-    Args:
-        factory: A class of actors, or a function that makes one.
-
-    Returns:
-        The name of the class that it says it returns, or `Actor`.
-    """
+    """Name the class of the actors that a factory makes."""
     while isinstance(factory, partial):
         factory = factory.func
     cls = factory if isinstance(factory, type) else call_answer(factory)

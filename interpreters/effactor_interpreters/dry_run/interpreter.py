@@ -71,7 +71,6 @@ def dry_run(
         MissingAnswer: If an operation needs a result and has none. The error names the key to add
             to *answers*. Programs cannot catch it.
         Livelock: If the program needs more than *limit* operations, or loops without operations.
-        TypeError: If *program* is not a program, or *answers* is not a mapping.
         ValueError: If *limit* is below 1.
     """
     program = a_program("dry_run", "program", program)
@@ -94,8 +93,6 @@ def dry_run(
 
 def _check_limit(limit: Any) -> None:
     if isinstance(limit, bool) or not isinstance(limit, int):
-        msg = f"dry_run: limit must be a number of operations, got {quoted(limit)}"
-        raise TypeError(msg)
+        raise TypeError(f"dry_run: limit must be a number of operations, got {quoted(limit)}")
     if limit < 1:
-        msg = f"dry_run: limit must be at least 1 operation, got {quoted(limit)}"
-        raise ValueError(msg)
+        raise ValueError(f"dry_run: limit must be at least 1 operation, got {quoted(limit)}")

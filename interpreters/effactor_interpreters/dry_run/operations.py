@@ -101,23 +101,13 @@ class Operations:
     """The operations of one dry run."""
 
     def __init__(self, recorder: Recorder, answers: Answers) -> None:
-        """Begin.
-
-        Args:
-            recorder: Where they are written down.
-            answers: The user's stubs.
-        """
         self._recorder = recorder
         self._answers = answers
         self._uuids = 0
         self._numbers: Counter[str] = Counter()
 
     def table(self) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
-        """List the functions by operation.
-
-        Returns:
-            The table for the engine.
-        """
+        """List the functions by operation."""
         coordination = dict.fromkeys(COORDINATION, self.coordinate)
         return {**without_fibers(self._answering()), **coordination, ops.Sleep: self.sleep}
 
@@ -289,17 +279,10 @@ class Operations:
         """Record the outcome of a stub.
 
         Args:
-            path: Path of the participant that the operation acted on.
-            answering: Asks the stub.
             fails: Exceptions that are failures of the operation; None if it has
                 no failures at all.
-            runs: Whether a program may make the answer.
-
-        Returns:
-            The answer.
 
         Raises:
-            OperationFailed: For a failure.
             Exception: A defect.
         """
         try:

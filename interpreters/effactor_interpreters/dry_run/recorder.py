@@ -37,12 +37,6 @@ class Recorder(VirtualOwner):
     description = "dry_run(program)"
 
     def __init__(self, path: str, limit: int) -> None:
-        """Begin.
-
-        Args:
-            path: The program's own path.
-            limit: Most operations.
-        """
         super().__init__()
         self.path = path
         self.records: list[TraceRecord] = []
@@ -53,11 +47,6 @@ class Recorder(VirtualOwner):
 
     def begin(self, kind: Kind, target: str, subject: Any = None) -> None:
         """Record an operation.
-
-        Args:
-            kind: What it is.
-            target: Path of the participant acted on.
-            subject: Its argument.
 
         Raises:
             Abandoned: If it is one too many.
@@ -75,13 +64,7 @@ class Recorder(VirtualOwner):
         self.record(kind, self.path, target, subject)
 
     def outcome(self, kind: Kind, target: str, subject: Any) -> None:
-        """Record how an operation ended: `reply` or `failure`.
-
-        Args:
-            kind: Which of the two.
-            target: Path of the participant that the operation acted on.
-            subject: The answer or the failure.
-        """
+        """Record how an operation ended: `reply` or `failure`."""
         self.record(kind, target, self.path, subject)
 
     def record(self, kind: Kind, source: str, target: str, subject: Any) -> None:
@@ -94,15 +77,7 @@ class Recorder(VirtualOwner):
         self.records.append(TraceRecord(step, kind, source, target, subject, time, within))
 
     def abandon(self, error: Exception, *advice: str) -> Never:
-        """End the dry run with an error, which the program cannot catch.
-
-        Args:
-            error: What its caller gets.
-            advice: Notes for that error.
-
-        Raises:
-            Abandoned: Always.
-        """
+        """End the dry run with an error, which the program cannot catch."""
         for note in advice:
             error.add_note(note)
         if self.records:

@@ -66,9 +66,6 @@ _ABSTRACT: Final[dict[Any, type[Any]]] = {
 def zero(annotation: Any) -> Any:
     """Return the zero value of a type: always the same, and a new object where it can change.
 
-    Args:
-        annotation: A type, as in an annotation.
-
     Returns:
         None, False, 0, an empty text or container; None for an optional type, else
         the first member of a union that has a zero; the first member of a literal

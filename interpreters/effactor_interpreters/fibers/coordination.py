@@ -113,11 +113,10 @@ def queue_done(operation: QueueDone, fiber: Fiber) -> None:
     """Count one item in hand as finished."""
     rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
     if not rules.done():
-        msg = (
+        raise RuntimeError(
             f"done: no item of {operation.queue.describe()} is unfinished; call done once for each "
             "get, and never with process, which calls it itself"
         )
-        raise RuntimeError(msg)
     settle(rules)
 
 

@@ -86,12 +86,11 @@ def enter(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
         return p.expand(), frames
     if isinstance(p, Operation):
         raise NoInterpreter(p.describe(), fiber.owner.description)
-    msg = (
+    raise TypeError(
         f'expected a Program, got {quoted(p)}; in a function with @program, write "yield from '
         'program"; functions given to bind, recover_with, catch, traverse, bracket and similar '
         "functions must return a Program"
     )
-    raise TypeError(msg)
 
 
 def _named(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:

@@ -90,7 +90,6 @@ class EndForks(InternalOperation[None]):
     __slots__ = ("scope",)
 
     def __init__(self, scope: Scope) -> None:
-        """Keep the scope."""
         self.scope: Scope = scope
 
 
@@ -105,7 +104,6 @@ class RunFinalizers(Composite[Any, Any, Any]):
     __slots__ = ("scope",)
 
     def __init__(self, scope: Scope) -> None:
-        """Keep the scope."""
         self.scope: Scope = scope
 
     @override
@@ -123,7 +121,6 @@ class AmongHandlers(Program[Any, Any, Any]):
     __slots__ = ("effects", "source", "table")
 
     def __init__(self, source: Program[Any, Any, Any], effects: Any, table: Any) -> None:
-        """Store the fields."""
         self.source: Program[Any, Any, Any] = source
         self.effects: Any = effects
         self.table: Any = table

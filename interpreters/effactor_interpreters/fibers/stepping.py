@@ -76,16 +76,12 @@ class Request:
         """Complete the operation with an exit, such as the exit of another interpreter.
 
         An interrupt becomes a defect of the program.
-
-        Raises:
-            TypeError: If *outcome* is not an exit.
         """
         if not isinstance(outcome, Succeeded | FailedWith | Died | Interrupted):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise TypeError(
                 f"outcome: must be an exit such as Succeeded(value), got {quoted(outcome)}; for a "
                 "plain value, call answer(value)"
             )
-            raise TypeError(msg)
         if isinstance(outcome, Interrupted):
             outcome = Died(RuntimeError(f"{self!r} was interrupted"))
         self._end(outcome)
@@ -97,10 +93,9 @@ class Request:
 
     def _close(self) -> None:
         if not self.is_open:
-            msg = (
+            raise RuntimeError(
                 f"{self!r} needs no result: it already has one, or the program continued without it"
             )
-            raise RuntimeError(msg)
         self.is_open = False
         del self._stepping.asked[self]
 
@@ -239,8 +234,5 @@ def step(program: Program[A, E, Any]) -> Stepping[A, E]:
         The program, with the `requests` to complete or its `outcome`. After each completed request,
         the program continues on the caller's stack. If there is neither an outcome nor a request,
         the program can never continue. Call `close` if you stop before its end.
-
-    Raises:
-        TypeError: If *program* is not a program.
     """
     return Stepping(cast("Program[A, E, Any]", a_program("step", "program", program)))

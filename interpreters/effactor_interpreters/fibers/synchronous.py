@@ -49,8 +49,7 @@ def answer_of(outcome: Exit[A, Any]) -> A:
         raise as_exception(outcome.error)
     if isinstance(outcome, Died):
         raise _heard(outcome.defect)
-    msg = "the program was interrupted"
-    raise RuntimeError(msg)
+    raise RuntimeError("the program was interrupted")
 
 
 def as_exception(failure: object) -> BaseException:
@@ -105,7 +104,6 @@ def run_free(
             exceptions, and defects, are raised directly.
         NoInterpreter: If the program performs an operation without a function.
         UnhandledEffect: If the program performs an effect without a function.
-        TypeError: If *program* is not a program, or a key of *handlers* is not a class.
     """
     program = a_program("run_free", "program", program)
     effects: dict[type[Any], Callable[[Any], Any]] = {}
@@ -117,11 +115,10 @@ def run_free(
         elif is_class and issubclass(cls, Effect):
             effects[cls] = function
         else:
-            msg = (
+            raise TypeError(
                 "run_free: handlers maps classes of effects to functions, got the key "
                 f"{quoted(cls)}"
             )
-            raise TypeError(msg)
     handled: Program[A, Any, Any] = Handle(program, tuple(effects.items())) if effects else program
     owner = VirtualOwner()
     outcome: Exit[A, Any] = owner.run(Fiber(without_fibers(operations), owner), handled)

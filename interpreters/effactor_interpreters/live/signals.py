@@ -20,21 +20,12 @@ _before: Final[dict[signal.Signals, Any]] = {}
 
 @contextmanager
 def heard(loop: asyncio.AbstractEventLoop, callback: Callable[[str], object]) -> Generator[None]:
-    """Call a function at each of these signals, in place of what they do otherwise.
-
-    Args:
-        loop: The event loop on whose thread it is called.
-        callback: The function, of the signal's name.
-
-    Raises:
-        RuntimeError: On another thread than the main thread, because only this receives signals.
-    """
+    """Call a function at each of these signals, in place of what they do otherwise."""
     if threading.current_thread() is not threading.main_thread():
-        msg = (
+        raise RuntimeError(
             "serve: only the main thread receives signals, but this event loop runs in another "
             "thread; wait for the signal in the main thread, and await system.shutdown() here"
         )
-        raise RuntimeError(msg)
 
     def listener(name: str) -> None:
         loop.call_soon_threadsafe(callback, name)

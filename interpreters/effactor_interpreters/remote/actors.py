@@ -99,20 +99,15 @@ class RemoteActors:
         return here == MODEL or here.startswith("/") or _full(here) == _full(server)
 
     def cell(self, system: System, path: str) -> RemoteCell:
-        """Return what stands for the actor of an address.
-
-        Raises:
-            RuntimeError: If it is at another server.
-        """
+        """Return what stands for the actor of an address."""
         cell = self._cells.get((system, path))
         if cell is None:
             there, here = _parts(path).server, self._session.address
             if not self.is_at(there):
-                msg = (
+                raise RuntimeError(
                     f"{path} uses the server {there}, but this system uses {here}; create the "
                     f"system with a RedisBroker for {there}"
                 )
-                raise RuntimeError(msg)
             if len(self._cells) >= _MOST_CELLS:
                 self._cells.clear()  # they are made again when needed
             cell = self._cells[system, path] = RemoteCell(self, system, path)
@@ -122,7 +117,6 @@ class RemoteActors:
         """Return the ref of an actor in another process.
 
         Raises:
-            ActorNotFound: If there is none; it names the nearest paths.
             ActorStopped: If no process has its system.
         """
         cell = self.cell(system, path)
@@ -156,7 +150,6 @@ class RemoteActors:
 
         Raises:
             Unencodable: If a told message cannot travel. An ask fails with this error.
-            MailboxFull: Likewise, if too many messages wait for the connection.
         """
         message, reply, path = envelope.message, envelope.reply, envelope.cell.full_path
         try:

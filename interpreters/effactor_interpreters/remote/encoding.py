@@ -46,10 +46,6 @@ def reply_codec(kind: Any, others: Codec) -> Codec:
 def write(value: Any, codec: Codec) -> Encoded:
     """Encode a message or a reply.
 
-    Args:
-        value: The message or reply.
-        codec: Knows types that it may have. Its own class need not be among them.
-
     Raises:
         Unencodable: If it would not arrive as an equal one.
     """
@@ -81,11 +77,7 @@ def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
 
 
 def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
-    """Decode what `write_reply` has returned.
-
-    Raises:
-        Undecodable: If the message declares no such reply.
-    """
+    """Decode what `write_reply` has returned."""
     encoded = unpack(packed)
     try:
         return reply_codec(class_of(message), others).decode(encoded)

@@ -41,7 +41,6 @@ class RedisInbox(Inbox):
     is_elsewhere = True
 
     def __init__(self, mailbox: RedisMailbox) -> None:
-        """Begin without an actor."""
         self._mailbox = mailbox
         self._items: deque[Any] = deque()
         self._asks: dict[str, Request] = {}  # that this actor has not taken, by number

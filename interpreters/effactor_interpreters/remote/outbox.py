@@ -49,7 +49,6 @@ class Outbox:
     """
 
     def __init__(self, mailbox: RedisMailbox, broker: RedisBroker, topic: Topic[Any]) -> None:
-        """Begin empty."""
         self.unsent: Final[deque[_Unsent]] = deque()
         self._mailbox = mailbox
         self._broker = broker

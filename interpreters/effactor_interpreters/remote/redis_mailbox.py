@@ -63,8 +63,9 @@ class RedisMailbox(Mailbox):
             count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
         if overflow not in get_args(Overflow):
             known = ", ".join(get_args(Overflow))
-            msg = f"RedisMailbox: overflow must be one of {known}, got {quoted(overflow)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"RedisMailbox: overflow must be one of {known}, got {quoted(overflow)}"
+            )
         self.capacity = maxlen
         self.overflow: Final = overflow
         self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)

@@ -38,18 +38,16 @@ class RedisRegistryStore(RegistryStore):
     _broker: RedisBroker
 
     def __init__(self) -> None:
-        """Begin without actors."""
         self._held: dict[str, None] = {}  # the keys of the actors that are active here
 
     @override
     def serve(self, system: ActorSystem) -> None:
         broker = system_of(system).topics.broker
         if not isinstance(broker, RedisBroker):
-            msg = (
+            raise TypeError(
                 f"RedisRegistryStore: the broker of {quoted(system)} does not connect other "
                 "processes; write ActorSystem(..., broker=RedisBroker(...))"
             )
-            raise TypeError(msg)
         self._system, self._broker = system_of(system), broker
         broker.session.presence.expirations.append(self._stop_all)
         broker.session.renewals.append(self._stop_all)
@@ -91,8 +89,9 @@ class RedisRegistryStore(RegistryStore):
                     if key not in self._held:  # until the server has heard of this process again
                         await asyncio.sleep(session.patience / 10)
         except TimeoutError:
-            msg = f"cannot reach Redis at {session.address}, so {_path(key)} cannot start"
-            raise ConnectionError(msg) from None
+            raise ConnectionError(
+                f"cannot reach Redis at {session.address}, so {_path(key)} cannot start"
+            ) from None
 
     @override
     async def delete(self, key: str) -> None:

@@ -30,11 +30,7 @@ class Finding:
     story: str = ""
 
     def as_data(self) -> dict[str, Any]:
-        """Put it into what a report can carry from one process to another.
-
-        Returns:
-            Texts, numbers, lists and dictionaries. The story is no part of it.
-        """
+        """Put it into what a report can carry from one process to another."""
         return {
             "hits": self.hits,
             "notes": self.notes,
@@ -44,14 +40,7 @@ class Finding:
 
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
-    """Take a finding out of a report.
-
-    Args:
-        data: What `Finding.as_data` made.
-
-    Returns:
-        The finding.
-    """
+    """Take a finding out of a report."""
     return Finding(
         dict(data["hits"]),
         list(data["notes"]),

@@ -27,14 +27,7 @@ SIM = pytest.StashKey["Simulation | None"]()
 
 
 def made_anew(item: Any) -> list[str]:
-    """List the fixtures of a test that are made for each schedule.
-
-    Args:
-        item: The test.
-
-    Returns:
-        Their names.
-    """
+    """List the fixtures of a test that are made for each schedule."""
     known = item._fixtureinfo.name2fixturedefs
     find = item.session._fixturemanager.getfixturedefs  # finds no parameters of the test itself
     return [
@@ -45,11 +38,7 @@ def made_anew(item: Any) -> list[str]:
 
 
 def make_shared(item: Any) -> None:
-    """Make the fixtures that all schedules share, as pytest would, outside of the simulation.
-
-    Args:
-        item: The test.
-    """
+    """Make the fixtures that all schedules share, as pytest would, outside of the simulation."""
     anew = made_anew(item)
     for name in item.fixturenames:
         # This folder is emptied for each schedule instead, to have the same name always.
@@ -58,11 +47,7 @@ def make_shared(item: Any) -> None:
 
 
 def renew(item: Any) -> None:
-    """Forget the fixtures that a test had, and the instance of its class.
-
-    Args:
-        item: The test.
-    """
+    """Forget the fixtures that a test had, and the instance of its class."""
     if item.cls is not None:
         item._instance = item._getinstance()
         item._obj = None
@@ -71,12 +56,7 @@ def renew(item: Any) -> None:
 
 @contextmanager
 def fixtures(item: Any, sim: Simulation) -> Generator[None]:
-    """Make the fixtures for one schedule, and end them.
-
-    Args:
-        item: The test, whose `funcargs` they are meanwhile.
-        sim: The simulation.
-    """
+    """Make the fixtures for one schedule, and end them."""
     state = item.session._setupstate
     shared = state.stack.pop(item)
     state.stack[item] = ([], None)

@@ -17,11 +17,7 @@ _counts: ContextVar[dict[str, int] | None] = ContextVar("effactor_hits", default
 
 @contextmanager
 def collected() -> Generator[dict[str, int]]:
-    """Collect what is noted meanwhile.
-
-    Yields:
-        How often each `sometimes` was true and each `reachable` was reached, by name.
-    """
+    """Collect what is noted meanwhile."""
     counts: dict[str, int] = {}
     token = _counts.set(counts)
     try:
@@ -31,11 +27,7 @@ def collected() -> Generator[dict[str, int]]:
 
 
 def note(hits: Mapping[str, int]) -> None:
-    """Add those of one run, if anybody collects them.
-
-    Args:
-        hits: The same of that run.
-    """
+    """Add those of one run, if anybody collects them."""
     counts = _counts.get()
     if counts is not None:
         for name, count in hits.items():

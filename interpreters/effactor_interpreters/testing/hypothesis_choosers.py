@@ -27,11 +27,7 @@ _PRIORITIES: Final = 256
 
 
 class Numbers:
-    """Draws numbers, up to a limit, and zeros afterwards.
-
-    Args:
-        source: Hypothesis' source of randomness.
-    """
+    """Draws numbers, up to a limit, and zeros afterwards."""
 
     def __init__(self, source: Random) -> None:
         self._draw = source.randrange
@@ -42,9 +38,6 @@ class Numbers:
 
         Args:
             limit: One more than the largest, at least 1.
-
-        Returns:
-            The number.
         """
         if self._left <= 0:
             return 0
@@ -111,10 +104,6 @@ def chooser_of(strategy: str, numbers: Numbers) -> Chooser:
 
     Args:
         strategy: One of `STRATEGIES`; `portfolio` draws one of the others.
-        numbers: Where its numbers come from.
-
-    Returns:
-        The chooser.
     """
     if strategy == "portfolio":
         strategy = tuple(_KINDS)[numbers.below(len(_KINDS))]

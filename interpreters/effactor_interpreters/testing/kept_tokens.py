@@ -34,14 +34,6 @@ class Again(NamedTuple):
 def guided(scenario: TestScenario, token: str, settings: dict[str, Any]) -> Again:
     """Run a scenario as a token says, with the default order where it does not fit.
 
-    Args:
-        scenario: The scenario.
-        token: The token.
-        settings: How the test is explored.
-
-    Returns:
-        What became of it.
-
     Raises:
         BadToken: If the token cannot be read, or belongs to another scenario.
     """

@@ -22,8 +22,9 @@ _SETTINGS: Final = ("schedules", "seed", "strategy", "jobs", "budget")
 def _number(least: int) -> Callable[[str], int]:
     def number(text: str) -> int:
         if not text.strip().isdecimal() or int(text) < least:
-            msg = f"must be a whole number of at least {least}, got {text!r}"
-            raise argparse.ArgumentTypeError(msg)
+            raise argparse.ArgumentTypeError(
+                f"must be a whole number of at least {least}, got {text!r}"
+            )
         return int(text)
 
     return number
@@ -35,8 +36,7 @@ def _seconds(text: str) -> float:
     except ValueError:
         seconds = 0.0
     if not seconds > 0:
-        msg = f"must be a number of seconds above 0, got {text!r}"
-        raise argparse.ArgumentTypeError(msg)
+        raise argparse.ArgumentTypeError(f"must be a number of seconds above 0, got {text!r}")
     return seconds
 
 
@@ -68,11 +68,7 @@ _METAVARS: Final = {"budget": "SECONDS", "strategy": "NAME"}
 
 
 def add_options(parser: pytest.Parser) -> None:
-    """Declare the options and the settings of the configuration file.
-
-    Args:
-        parser: pytest's parser.
-    """
+    """Declare the options and the settings of the configuration file."""
     group = parser.getgroup("effactor", "effactor: tests in the simulator")
     for name in _SETTINGS:
         group.addoption(
@@ -107,9 +103,6 @@ def add_options(parser: pytest.Parser) -> None:
 def check_configuration(config: pytest.Config) -> None:
     """Read the settings of the configuration file, to refuse them at once if they are wrong.
 
-    Args:
-        config: pytest's configuration.
-
     Raises:
         pytest.UsageError: If one of them is no such value.
     """
@@ -124,15 +117,13 @@ def _configured(config: pytest.Config, name: str) -> Any:
     try:
         return _READ[name](text)
     except (argparse.ArgumentTypeError, ValueError) as error:  # the latter of 5,000 digits
-        msg = f"effactor_{name} in the configuration of pytest: {error}"
-        raise pytest.UsageError(msg) from None
+        raise pytest.UsageError(
+            f"effactor_{name} in the configuration of pytest: {error}"
+        ) from None
 
 
 def marked(item: pytest.Item) -> dict[str, Any]:
     """Read the arguments of the mark `explore`.
-
-    Args:
-        item: The test.
 
     Returns:
         The arguments, by name; those of the nearest mark win. The test fails if `explore`
@@ -167,9 +158,6 @@ def marked(item: pytest.Item) -> dict[str, Any]:
 
 def settings_of(item: pytest.Item) -> tuple[dict[str, Any], bool]:
     """Say how to explore a test: the command line wins over its mark, that over the file.
-
-    Args:
-        item: The test.
 
     Returns:
         The arguments for `explore`; and whether it is the mark that asks for the number of

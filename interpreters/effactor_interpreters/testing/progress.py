@@ -19,10 +19,7 @@ class Progress:
     """Says how far an exploration has come; a callable for `explore(progress=)`.
 
     Args:
-        write: Writes text.
-        test: The test's name.
         schedules: How many there will be at most.
-        live: Whether a line can be written over the one before.
         clock: Tells the seconds.
     """
 

@@ -48,26 +48,12 @@ class Entry:
 
 
 def file_of(test_file: Path) -> Path:
-    """Say where the tokens of a file of tests are kept.
-
-    Args:
-        test_file: The file of tests.
-
-    Returns:
-        A path beside it, which need not exist.
-    """
+    """Say where the tokens of a file of tests are kept."""
     return test_file.parent / FOLDER / f"{test_file.stem}.txt"
 
 
 def kept(test_file: Path, test: str) -> list[Entry]:
     """Read the tokens of one test.
-
-    Args:
-        test_file: The file of tests.
-        test: The test's name.
-
-    Returns:
-        Its entries, in the order of the file.
 
     Raises:
         OSError: If there is a file that cannot be read, or is no text.
@@ -83,11 +69,6 @@ def change(test_file: Path, *, add: Iterable[Entry] = (), drop: Sequence[Entry] 
     """Rewrite the file atomically.
 
     A file that would hold no token any more is removed.
-
-    Args:
-        test_file: The file of tests.
-        add: Entries to add, if they are not there.
-        drop: Entries to remove, with their comments.
 
     Raises:
         OSError: If it cannot be read or written, or is no text.
@@ -127,8 +108,7 @@ def _lines(file: Path) -> list[str]:
     except FileNotFoundError:
         return []
     except UnicodeDecodeError:
-        msg = f"{file} is not a text file in UTF-8"
-        raise OSError(msg) from None
+        raise OSError(f"{file} is not a text file in UTF-8") from None
 
 
 def _parts(line: str) -> tuple[str, str] | None:
@@ -154,24 +134,10 @@ def _write(file: Path, text: str) -> None:
 
 
 def as_data(entries: Iterable[Entry]) -> list[list[str]]:
-    """Put entries into what a report can carry from one process to another.
-
-    Args:
-        entries: The entries.
-
-    Returns:
-        Lists of text.
-    """
+    """Put entries into what a report can carry from one process to another."""
     return [[entry.token, entry.test, entry.comment] for entry in entries]
 
 
 def from_data(data: Iterable[Any]) -> list[Entry]:
-    """Take entries out of a report.
-
-    Args:
-        data: What `as_data` made.
-
-    Returns:
-        The entries.
-    """
+    """Take entries out of a report."""
     return [Entry(*fields) for fields in data]

@@ -42,11 +42,7 @@ _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 
 
 def set_up(item: pytest.Function) -> None:
-    """Set a test up that is to run in many schedules.
-
-    Args:
-        item: The test.
-    """
+    """Set a test up that is to run in many schedules."""
     plugins = item.config.pluginmanager
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
@@ -58,8 +54,6 @@ def run_test(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
     """Run a test in many schedules. If one fails, raise what the test raised in it.
 
     Args:
-        item: The test.
-        finding: Gets what is found.
         asked: Whether the test itself asks for it. Else one that the simulator cannot run is
             run as if there were no simulator.
     """
@@ -143,14 +137,7 @@ def _said(error: BaseException) -> str:
 
 
 def name_of(item: pytest.Item) -> str:
-    """Name a test within its file.
-
-    Args:
-        item: The test.
-
-    Returns:
-        Text such as `TestShop::test_sells[tea]`.
-    """
+    """Name a test within its file."""
     return item.nodeid.partition("::")[2] or item.name
 
 

@@ -23,14 +23,7 @@ TestScenario: TypeAlias = "WithFixtures | Plain"
 
 
 def scenario_of(item: pytest.Function) -> TestScenario:
-    """Make the scenario of a test.
-
-    Args:
-        item: The test, whose shared fixtures are there.
-
-    Returns:
-        The scenario, which has the test's name: tokens remember it.
-    """
+    """Make the scenario of a test."""
     if isinstance(item, TestCaseFunction) or not set(made_anew(item)) <= {"sim"}:
         return WithFixtures(item)
     return Plain(item)
@@ -60,8 +53,9 @@ class WithFixtures:
     def __getstate__(self) -> Any:
         """Refuse to be sent to another process, where pytest does not run."""
         anew = ", ".join(name for name in made_anew(self._item) if name != "sim")
-        msg = f"pytest creates these fixtures for each schedule, and only in this process: {anew}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"pytest creates these fixtures for each schedule, and only in this process: {anew}"
+        )
 
 
 class Plain:

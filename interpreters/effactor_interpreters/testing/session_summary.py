@@ -18,9 +18,6 @@ class Told:
 
     Only the process that talks to the user has one: the workers of pytest-xdist send their
     reports there, so it alone writes files.
-
-    Args:
-        config: pytest's configuration.
     """
 
     def __init__(self, config: pytest.Config) -> None:

@@ -28,12 +28,7 @@ class _Runner:
 
 
 def run_test_case(item: Any, sim: Simulation) -> None:
-    """Run a test with its `asyncSetUp`, `asyncTearDown` and the like.
-
-    Args:
-        item: The test, with a new instance of its class.
-        sim: The simulation.
-    """
+    """Run a test with its `asyncSetUp`, `asyncTearDown` and the like."""
     case = item.instance
     vars(case)["_setupAsyncioRunner"] = lambda: setattr(case, "_asyncioRunner", _Runner(sim))
     vars(case)["_tearDownAsyncioRunner"] = lambda: None

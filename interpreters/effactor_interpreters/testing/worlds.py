@@ -125,9 +125,6 @@ class World:
 
         Returns:
             The result. Exceptions are raised.
-
-        Raises:
-            TypeError: If *scenario* is neither a program nor a function.
         """
         scenario = as_scenario("world.run", scenario)
         with _outside_the_deadline():
@@ -306,10 +303,9 @@ def worlds(
     check_count("worlds", "max_steps", max_steps)
     if strategy not in STRATEGIES:
         known = ", ".join(STRATEGIES)
-        msg = (
+        raise ValueError(
             f"worlds: strategy must be one of {known}, got {strategy!r}; the other strategies of "
             "explore cannot be combined with Hypothesis"
         )
-        raise ValueError(msg)
     conditions = conditions_of("worlds", faults, delivery, lossy=lossy, duplicating=duplicating)
     return _drawn(strategy, schedules, time, max_steps, conditions)

@@ -72,8 +72,7 @@ class RedisBroker(Broker):
         }
         for name, (value, kind) in checked.items():
             if not isinstance(value, kind):
-                msg = f"{where}: {name} must be a {kind.__name__}, got {quoted(value)}"
-                raise TypeError(msg)
+                raise TypeError(f"{where}: {name} must be a {kind.__name__}, got {quoted(value)}")
         connect, address = redis_clients(where, server)
         self._listeners: tuple[Listener, ...] = ()
         self.session: Final = Session(connect, address, prefix, patience)

@@ -80,8 +80,7 @@ class RedisClient:
         connection = self._connection
         if connection is None or not connection.is_connected:
             # redis-py would connect again, and lost data would not be noticed.
-            msg = "the connection is closed"
-            raise ConnectionError(msg)
+            raise ConnectionError("the connection is closed")
         try:
             packed = b"".join(map(self._pack, commands))
             await connection.send_packed_command(packed, check_health=False)
@@ -116,17 +115,7 @@ def _lost(error: Exception) -> OSError:
 
 
 def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
-    """Return what makes clients of a server, and the server's address without credentials.
-
-    Args:
-        where: The class that was given the server, for errors.
-        server: A URL, or a `redis.asyncio.ConnectionPool`.
-
-    Raises:
-        ModuleNotFoundError: If redis-py or msgspec is not installed.
-        TypeError: If *server* is neither.
-        ValueError: If the URL is none of Redis.
-    """
+    """Return what makes clients of a server, and the server's address without credentials."""
     require_msgspec(where)
     if hasattr(server, "new_client"):  # the model of a server
         return server.new_client, MODEL
@@ -135,15 +124,17 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
 
         import_module("hiredis")
     except ModuleNotFoundError as error:
-        msg = f"{where} needs redis-py and hiredis: pip install 'effactor[redis]'"
-        raise ModuleNotFoundError(msg, name=error.name) from None
+        raise ModuleNotFoundError(
+            f"{where} needs redis-py and hiredis: pip install 'effactor[redis]'", name=error.name
+        ) from None
     pool: Any = server
     if isinstance(server, str):
         if not server.startswith(("redis://", "rediss://", "unix://")):
             scheme, has_scheme, _ = server.partition("://")  # the rest may be a password
             other = f", not {quoted(scheme)}" if has_scheme else ""
-            msg = f"{where}: the URL must begin with redis://, rediss:// or unix://{other}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"{where}: the URL must begin with redis://, rediss:// or unix://{other}"
+            )
         try:
             pool = ConnectionPool.from_url(server)  # pyright: ignore[reportUnknownMemberType]
             if not server.startswith("unix://"):
@@ -152,19 +143,17 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
                 int(parts.path.strip("/") + parts.fragment or 0)
             pool.connection_class(**pool.connection_kwargs)
         except (TypeError, ValueError):  # which may show a part of the password
-            msg = (
+            raise ValueError(
                 f"{where}: the URL has an invalid port, database number or option; in a password, "
                 "write %2F for /, %3F for ?, %23 for #"
-            )
-            raise ValueError(msg) from None
+            ) from None
     if not isinstance(pool, ConnectionPool):
         pool = getattr(server, "connection_pool", None)  # of a `redis.asyncio.Redis`
     if not isinstance(pool, ConnectionPool):
-        msg = (
+        raise TypeError(
             f"{where}: the server must be a URL or a redis.asyncio.ConnectionPool, got "
             f"{type(server).__module__}.{type(server).__name__}"  # its repr may show a password
         )
-        raise TypeError(msg)
     settings: dict[str, Any] = {
         **pool.connection_kwargs,
         "decode_responses": False,

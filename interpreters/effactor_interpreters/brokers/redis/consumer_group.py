@@ -81,7 +81,6 @@ class GroupAtServer:
     """What the members of a consumer group in this process ask of the server, in turns."""
 
     def __init__(self, session: Session, topic: Topic[Any], name: str) -> None:
-        """Begin without members."""
         self.topic: Final = topic.name
         self._session = session
         self._topic = topic
@@ -271,11 +270,7 @@ class GroupAtServer:
         return known
 
     async def _check_partitions(self, topic: Topic[Any]) -> tuple[Any, ...]:
-        """Make sure that outputs can be published; return the command that checks it again.
-
-        Raises:
-            ValueError: If others use the topic with another number of partitions.
-        """
+        """Make sure that outputs can be published; return the command that checks it again."""
         if topic.name not in self._checks:
             place = f"{self._session.prefix}topic:{topic.name}", "partitions"
             (known,) = await self._session.call(("HGET", *place))

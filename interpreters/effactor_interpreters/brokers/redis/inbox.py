@@ -31,7 +31,6 @@ class ProcessInbox:
     """
 
     def __init__(self, key: str) -> None:
-        """Begin before the first entry."""
         self.key: Final = key
         self.receivers: Final[dict[str, Callable[..., None]]] = {}
         self.last: str = "0-0"

@@ -20,14 +20,8 @@ __all__ = ["decode", "encode"]
 
 
 def require_msgspec(where: str) -> None:
-    """Raise the error that says what to install if msgspec is missing.
-
-    Args:
-        where: The class that needs it.
-
-    Raises:
-        ModuleNotFoundError: If msgspec is not installed.
-    """
+    """Raise the error that says what to install if msgspec is missing."""
     if not callable(encode):
-        msg = f"{where} needs msgspec: pip install 'effactor[redis]'"
-        raise ModuleNotFoundError(msg, name="msgspec")
+        raise ModuleNotFoundError(
+            f"{where} needs msgspec: pip install 'effactor[redis]'", name="msgspec"
+        )

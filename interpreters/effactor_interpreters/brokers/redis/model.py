@@ -37,12 +37,12 @@ class RedisModel:
     """
 
     def __init__(self, *, delay: Callable[[], float] | None = None) -> None:
-        """Create a server without data."""
         try:
             lua: Any = import_module("lupa.lua51")  # which has no types
         except ModuleNotFoundError:
-            msg = "RedisModel needs lupa: pip install 'effactor[testing]'"
-            raise ModuleNotFoundError(msg, name="lupa") from None
+            raise ModuleNotFoundError(
+                "RedisModel needs lupa: pip install 'effactor[testing]'", name="lupa"
+            ) from None
         self.ahead: float = 0.0
         self.delay: Final = delay or float  # which returns 0.0
         self.is_up: bool = True
@@ -110,8 +110,7 @@ class RedisModel:
     def _run(self, number: bytes, _: bytes, *arguments: bytes) -> Any:
         table: Any = self._lua.table_from
         if number not in self._scripts:
-            msg = "NOSCRIPT No matching script. Please use EVAL."
-            raise CommandFailed(msg)
+            raise CommandFailed("NOSCRIPT No matching script. Please use EVAL.")
 
         def to_lua(value: Any) -> Any:
             several: Any = value
@@ -152,7 +151,6 @@ class ModelClient:
     """A connection to the model: a `Client`."""
 
     def __init__(self, server: RedisModel) -> None:
-        """Begin unconnected."""
         self.stream: bytes = b""  # where it waits for an entry
         self._server = server
         self._commands: deque[Sequence[Any]] = deque()
@@ -162,8 +160,7 @@ class ModelClient:
         """Connect."""
         await asyncio.sleep(self._server.delay())
         if not self._server.is_up:
-            msg = "the server is down"
-            raise ConnectionRefusedError(msg)
+            raise ConnectionRefusedError("the server is down")
         self._server.clients[self] = None
 
     async def send(self, commands: Sequence[Sequence[Any]]) -> None:
@@ -224,8 +221,7 @@ class ModelClient:
 
     def _check(self) -> None:
         if self not in self._server.clients:
-            msg = "the connection is lost"
-            raise ConnectionResetError(msg)
+            raise ConnectionResetError("the connection is lost")
 
     async def close(self) -> None:
         """Close the connection."""
@@ -267,8 +263,7 @@ class _Keys:
         """Do a command."""
         command: Callable[..., Any] | None = getattr(self, f"do_{name.decode().lower()}", None)
         if command is None:
-            msg = f"ERR unknown command '{name.decode()}'"
-            raise CommandFailed(msg)
+            raise CommandFailed(f"ERR unknown command '{name.decode()}'")
         return command(*arguments)
 
     def _get(self, key: bytes, make: Callable[[], Any]) -> Any:
@@ -378,8 +373,9 @@ class _Keys:
         else:
             number = _number(arguments[0])
         if number <= stream.last:
-            msg = "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-            raise CommandFailed(msg)
+            raise CommandFailed(
+                "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+            )
         stream.entries[number], stream.last = list(arguments[1:]), number
         self._put(key, stream)
         self.added.add(key)

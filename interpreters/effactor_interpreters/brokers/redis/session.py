@@ -46,12 +46,6 @@ class Session:
 
     Calls take effect in the order in which they are made. If the connection is lost, it is made
     again, and the calls that have no result are sent again; the inbox goes on where it was.
-
-    Args:
-        connect: Makes clients of the server.
-        address: The server's address, without credentials.
-        prefix: What all keys begin with.
-        patience: Seconds without contact to the server after which a process counts as dead.
     """
 
     def __init__(
@@ -95,13 +89,10 @@ class Session:
         """Send commands that take effect together, and return the future list of their results.
 
         Args:
-            commands: Redis's commands, and those of the script.
             once: Whether they must not take effect a second time if the connection is lost before
                 their results come. Then there may be none: the list is empty.
             volatile: Whether they are not sent again if the server has forgotten this process, and
                 so perhaps that they took effect. Then the list is empty, too.
-            urgent: Whether they go before all calls that are not sent yet.
-            read: Returns what the future is to return, of the results.
 
         Raises:
             UnicodeEncodeError: If a text is none that can be sent.
@@ -144,11 +135,10 @@ class Session:
         loop = asyncio.get_running_loop()
         if self._started is not None and self._started.get_loop() is not loop:
             if not self._started.get_loop().is_closed():
-                msg = (
+                raise RuntimeError(
                     "a RedisBroker can be used in only one event loop, but another event loop "
                     "already uses it"
                 )
-                raise RuntimeError(msg)
             self._started = None  # with the loop, all tasks have ended
             self._sent.clear()
             self._queued.clear()
@@ -227,15 +217,13 @@ class Session:
         )
         loaded, _, found, is_there = [await client.receive() for _ in range(4)]
         if isinstance(loaded, CommandFailed):
-            msg = f"Redis at {self.address} does not allow scripts: {loaded}"
-            raise PermissionError(msg)
+            raise PermissionError(f"Redis at {self.address} does not allow scripts: {loaded}")
         if found != b"%d" % FORMAT:
-            msg = (
+            raise PermissionError(
                 f"the server has data of another version of effactor, in format {found.decode()}, "
                 f"not {FORMAT}; use the same version in all processes, or another prefix, as in "
                 "RedisBroker(..., prefix=...)"
             )
-            raise PermissionError(msg)
         if self._is_lost:
             _log.warning("connected to Redis at %s again", self.address)
             self._is_lost = False

@@ -27,7 +27,6 @@ class MissingActor:
     __slots__ = ("_ref", "_system")
 
     def __init__(self, system: System, ref: ActorRef[Any]) -> None:
-        """Keep what the errors say."""
         self._system = system
         self._ref = ref
 

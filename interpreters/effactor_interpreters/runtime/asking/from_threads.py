@@ -35,16 +35,13 @@ def ask_from_thread(
 
     Raises:
         ActorStopped: If the system's event loop is closed.
-        ValueError: If *timeout* is negative.
-        RuntimeError: On the loop's own thread, where waiting would never end.
     """
     if asyncio._get_running_loop() is cell.system.loop:  # noqa: SLF001 - None is no error here
         _on_its_loop(cell, "ask_threadsafe", message, _nothing)  # a simulation has its own error
-        msg = (
+        raise RuntimeError(
             f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
             "would block its reply; write await ref.ask(...)"
         )
-        raise RuntimeError(msg)
     patience(cell.system, timeout, "ask_threadsafe")  # what makes no sense is refused here
     asking = _Asking(cell, message, timeout, options)
     promised = asking.promised

@@ -29,11 +29,10 @@ def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:
     for handler in handlers:
         other = handler.__self__ if isinstance(handler, types.MethodType) else None
         if isinstance(other, Actor) and other is not cell.actor:
-            msg = (
+            raise RuntimeError(
                 f"become: {names_of((handler,))[0]} is not a method of {cell.full_path}; an actor "
                 "can become only its own methods, as in become(self.method)"
             )
-            raise RuntimeError(msg)
     _adopt(cell, becoming(type(cell.actor).__effactor_behavior__, cell.actor, handlers))
 
 
@@ -43,20 +42,15 @@ def unbecome(cell: Cell) -> None:
 
 
 def check_inside(cell: Cell, what: str) -> None:
-    """Refuse what only an actor's own handlers may do to it.
-
-    Raises:
-        RuntimeError: If none of its handlers runs right now, or it does in a thread.
-    """
+    """Refuse what only an actor's own handlers may do to it."""
     check_here(cell.system, f"context.{what}")
     current = cell.system.current_cell()
     if cell.state != RUNNING and (current is None or current.front is not cell):
-        msg = (
+        raise RuntimeError(
             f"context.{what}: no handler of {cell.full_path} is running, and only an actor's own "
             "handler can call this; send the actor a message whose handler calls "
             f"self.context.{what}"
         )
-        raise RuntimeError(msg)
 
 
 def _adopt(cell: Cell, behavior: Behavior) -> None:

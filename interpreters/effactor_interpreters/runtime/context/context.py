@@ -39,12 +39,11 @@ def check_temporary(actor: Actor[Any]) -> None:
     """Refuse a temporary actor that would never stop."""
     if actor.stop_policy() is StopMode.NEVER:
         kind = type(actor).__name__
-        msg = (
+        raise TypeError(
             f"tell: {kind} would never stop, because its stop policy is StopMode.NEVER; return "
             f"StopMode.ONE_TIME from {kind}.stop_policy(), or spawn the actor and pass its ref "
             "to tell"
         )
-        raise TypeError(msg)
 
 
 @known_as("ActorContext")
@@ -86,12 +85,11 @@ class CellContext(Orchestrating, ContextTimers):
         envelope = None if cell is None or cell.front is not self._cell else envelope_of(cell)
         if envelope is None:
             kind = type(self._cell.actor).__name__
-            msg = (
+            raise RuntimeError(
                 f"context.message: {self._cell.full_path} is not handling a message here, or the "
                 f"message has no envelope, because no method of {kind} reads self.context.message; "
                 f"write `envelopes = True` in the class {kind}"
             )
-            raise RuntimeError(msg)
         return envelope
 
     @property

@@ -68,9 +68,6 @@ def ask_at_once(
     Returns:
         A tuple of the reply alone. If the actor does not end at once, the `EphemeralAsk` that
         goes on with it; `LATER` if it is others' turn; None if it takes more to start this one.
-
-    Raises:
-        OperationFailed: If there is no such actor.
     """
     system: System = owner.system
     kind: Any = node.actor

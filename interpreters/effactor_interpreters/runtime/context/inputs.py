@@ -21,7 +21,6 @@ class Input:
     __slots__ = ("given",)
 
     def __init__(self, given: Any) -> None:
-        """Keep the input, or message."""
         self.given: Any = given
 
     def message_for(self, actor: object) -> Any:

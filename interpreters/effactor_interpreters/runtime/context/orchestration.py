@@ -117,8 +117,9 @@ class Orchestrating:
         made = _Asks("race", timeout, _for_several("race", options))
         programs = made.all(asks)
         if not programs:
-            msg = "race: asks must be at least one pair of a target and a message, got none"
-            raise ValueError(msg)
+            raise ValueError(
+                "race: asks must be at least one pair of a target and a message, got none"
+            )
         return made.run(self._cell, Lash(FirstSuccess(programs), _unwrapped))
 
     def zip(
@@ -160,19 +161,14 @@ def _unwrapped(failed: BranchesFailed[Any]) -> Program[Any, Any]:
 
 
 def lives(where: str, target: object) -> bool:
-    """Tell refs and paths from what makes an actor.
-
-    Raises:
-        TypeError: If *target* is none of these.
-    """
+    """Tell refs and paths from what makes an actor."""
     if isinstance(target, str | ActorRef):
         return True
     if not callable(target) and not hasattr(type(target), "on_receive"):
-        msg = (
+        raise TypeError(
             f"{where}: target must be a class of actors or a function that makes one, "
             f"an ActorRef, or a path, got {quoted(target)}"
         )
-        raise TypeError(msg)
     return False
 
 
@@ -207,11 +203,10 @@ def _no_pair(where: str, given: Any) -> TypeError:
 def _for_several(where: str, options: SendOptions | None) -> SendOptions | None:
     """Refuse an id: a receiver that skips repeated ids would handle only the first message."""
     if options is not None and getattr(options, "id", None) is not None:
-        msg = (
+        raise ValueError(
             f"{where}: options: id must be unique for each message, but here are several messages, "
             f"got {quoted(options.id)}; leave out id, or use correlation_id for all of them"
         )
-        raise ValueError(msg)
     return options
 
 
@@ -293,7 +288,6 @@ async def run_as(cell: Cell, program: Program[Any, Any]) -> Any:
     Cancelling this interrupts the program, and waits until it has ended.
 
     Raises:
-        ActorStopped: If the actor stops while a task of its own still runs the program.
         RuntimeError: In another thread or event loop.
     """
     check_here(cell.system, "self.context")

@@ -81,7 +81,6 @@ class ChildStream(Iterated[Any]):
         """Wait for the next item.
 
         Raises:
-            StopAsyncIteration: After the last one.
             AskFailed: Or what the handler raised, after the items that came before.
             RuntimeError: If another task is starting the child.
         """
@@ -108,10 +107,9 @@ class ChildStream(Iterated[Any]):
 
     async def _start(self) -> Any:
         if self._starting:
-            msg = (
+            raise RuntimeError(
                 "context.stream: the child is still starting; share the stream after its first item"
             )
-            raise RuntimeError(msg)
         self._starting = True
         child = self._child
         # Interrupted, it leaves the child to `_end`.

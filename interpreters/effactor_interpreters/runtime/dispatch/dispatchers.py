@@ -137,7 +137,6 @@ class Dispatchers:
         Raises:
             TypeError: If they are no mapping from names, or one is neither a number of threads
                 nor an executor.
-            ValueError: If a number is below 1.
         """
         self._found: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
         if pools is None:
@@ -160,12 +159,7 @@ class Dispatchers:
             self._found[name] = Dispatcher(name, pool)
 
     def find(self, name: str, cell: Cell) -> Dispatcher:
-        """Find a dispatcher for an actor.
-
-        Raises:
-            ValueError: If there is none of this name.
-            TypeError: If the actor has no `def` handler.
-        """
+        """Find a dispatcher for an actor."""
         found = self._found.get(name)
         if found is None:
             known = ", ".join(repr(each) for each in self._found)

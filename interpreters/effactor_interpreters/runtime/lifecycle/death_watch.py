@@ -94,26 +94,19 @@ def watches_of(cell: Cell) -> Watches:
 
 
 def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
-    """Let an actor watch another; a second time changes nothing.
-
-    Raises:
-        ValueError: If it is the watcher itself.
-        TypeError: If the watcher has no handler for `Terminated`.
-    """
+    """Let an actor watch another; a second time changes nothing."""
     watched = known_cell(cell.system, ref)
     if watched is cell:
-        msg = (
+        raise ValueError(
             f"{where}: {cell.full_path} cannot watch itself, because a stopped actor receives no "
             "message; use the method on_stopped"
         )
-        raise ValueError(msg)
     if Terminated not in cell.behavior.every and not cell.behavior.resolve(Terminated):
         kind = type(cell.actor).__name__
-        msg = (
+        raise TypeError(
             f"{where}: {cell.full_path} watches {ref.path}, but {kind} has no handler for the "
             "message Terminated; add one, such as @handler def stopped(self, message: Terminated)"
         )
-        raise TypeError(msg)
     if not cell.is_alive:
         return  # nothing reaches it any more
     notice = DeathNotice(cell, ref, watched)

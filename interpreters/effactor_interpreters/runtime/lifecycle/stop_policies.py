@@ -47,11 +47,7 @@ class Policy:
 
 
 def policy_of(cell: Cell, declared: Any) -> Policy | None:
-    """Return what a class's `stop_policy()` means, if it returned *declared*; None for `NEVER`.
-
-    Raises:
-        TypeError: If it is no stop policy.
-    """
+    """Return what a class's `stop_policy()` means, if it returned *declared*; None for `NEVER`."""
     if declared is StopMode.NEVER:
         return None
     if declared is StopMode.ONE_TIME:
@@ -60,11 +56,10 @@ def policy_of(cell: Cell, declared: Any) -> Policy | None:
         return _AfterMessage(declared.message)
     if isinstance(declared, AfterIdle):
         return _AfterIdle(declared.seconds)
-    msg = (
+    raise TypeError(
         f"{type(cell.actor).__name__}.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME, "
         f"AfterMessage(message) or AfterIdle(seconds), got {quoted(declared)}"
     )
-    raise TypeError(msg)
 
 
 @final

@@ -248,8 +248,9 @@ def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
     names = list(strategy.affected(own, children))
     unknown = [name for name in names if f"{prefix}/{name}" not in cells]
     if unknown:
-        msg = f"{strategy!r}: affected must return names of children, got {quoted(unknown[0])}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{strategy!r}: affected must return names of children, got {quoted(unknown[0])}"
+        )
     return [cells[f"{prefix}/{name}"] for name in names if name != own]
 
 

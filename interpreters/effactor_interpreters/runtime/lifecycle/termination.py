@@ -176,11 +176,7 @@ def when_stopped(cell: Cell, reply: Any) -> None:
 def call_when_stopped(
     cell: Cell, function: Callable[[Any], object], done: Callable[[], bool]
 ) -> Callable[[], None]:
-    """Call *function* when a living actor has stopped, unless *done* says that it need not be.
-
-    Returns:
-        What takes that back.
-    """
+    """Call *function* when a living actor has stopped, unless *done* says that it need not be."""
     joiner = Callback(function, done)
     cell.cold_state.joiners.append(joiner)
 

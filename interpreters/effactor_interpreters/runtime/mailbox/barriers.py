@@ -27,7 +27,6 @@ class Barriers:
     __slots__ = ("_waiting",)
 
     def __init__(self) -> None:
-        """Begin empty."""
         self._waiting: deque[_Barrier] = deque()
 
     def __len__(self) -> int:

@@ -77,8 +77,9 @@ class MessageQueue:
         configuration = cell.configuration_made
         mailbox = configuration.props.mailbox
         if inbox is not None and not isinstance(inbox, Inbox):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"{type(mailbox).__name__}.open must return an Inbox or None, got {quoted(inbox)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{type(mailbox).__name__}.open must return an Inbox or None, got {quoted(inbox)}"
+            )
         threaded = mailbox is not None and mailbox.threaded
         self.cell: ConfiguredCell = cell
         self.configuration: Configuration = configuration

@@ -19,11 +19,7 @@ if TYPE_CHECKING:
 
 
 def _stash(_operation: Any, fiber: Fiber) -> None:
-    """Mark the message that is being handled; it is kept when its program has ended.
-
-    Raises:
-        RuntimeError: If no message is handled by a program, or the mailbox is at a server.
-    """
+    """Mark the message that is being handled; it is kept when its program has ended."""
     owner = fiber.owner
     if getattr(owner, "handling", NO_MESSAGE) is NO_MESSAGE:
         raise RuntimeError(

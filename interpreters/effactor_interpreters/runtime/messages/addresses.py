@@ -84,20 +84,14 @@ class Address(Unbound):
         return ActorRef(self.path, None, self)
 
     def cell_in(self, system: System) -> Cell:
-        """Return the incarnation to send to, for a program of *system*; without one, make it.
-
-        Raises:
-            OperationFailed: For an ask, if the system shuts down or the constructor raises.
-            RuntimeError: If the actor belongs to another system.
-        """
+        """Return the incarnation to send to, for a program of *system*; without one, make it."""
         activations, message = self._activations, self._message
         if activations.system is not system:
-            msg = (
+            raise RuntimeError(
                 f"{self._where}: {self.path} belongs to the system {activations.system.name!r}, "
                 f"but the program runs in {system.name!r}; run the program in "
                 f"{activations.system.name!r}, or create a registry for {system.name!r}"
             )
-            raise RuntimeError(msg)
         activation = activations.look(self._where, self._cls, self._id, self._how)
         try:
             return activation.running()

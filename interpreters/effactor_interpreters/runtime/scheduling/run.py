@@ -172,11 +172,7 @@ def _its_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
 
 
 def actor_of(fiber: Fiber, operation: str, instead: str) -> Cell:
-    """Return the actor that performs an operation for actors only.
-
-    Raises:
-        RuntimeError: If it is a run; *instead* says what that lacks, and what to do.
-    """
+    """Return the actor that performs an operation for actors only."""
     cell: Cell | None = getattr(fiber.owner, "front", None)
     if cell is None:
         raise RuntimeError(f"{operation}: {fiber.owner.full_path} is not an actor and {instead}")

@@ -79,7 +79,6 @@ class Shutdown:
     """The end of one system."""
 
     def __init__(self, system: System) -> None:
-        """Begin nothing yet."""
         self.phase: Phase = Phase.RUNNING
         self._system = system
         self._mode: ShutdownManner = "drain"
@@ -99,11 +98,7 @@ class Shutdown:
     # ------------------------------------------------------------ those who call
 
     async def run(self, mode: ShutdownMode, timeout: float | None, *, together: bool) -> None:
-        """Shut down and wait for the end; `ActorSystem.shutdown` explains it.
-
-        Raises:
-            RuntimeError: In a handler, which would wait for itself.
-        """
+        """Shut down and wait for the end; `ActorSystem.shutdown` explains it."""
         check_shutdown_mode(mode)
         seconds("shutdown", "timeout", timeout)
         system = self._system
@@ -115,12 +110,11 @@ class Shutdown:
         system.bind()
         waiting = waits_inside(system)
         if waiting is not None:
-            msg = (
+            raise RuntimeError(
                 f"shutdown waits for all handlers, so the handler of {waiting.full_path} cannot "
                 "wait for shutdown; call shutdown outside of actors, stop actors one by one, or "
                 "do not await it here"
             )
-            raise RuntimeError(msg)
         if isinstance(mode, When):
             timeout = await self._until(mode, timeout)
             mode = mode.then
@@ -132,19 +126,15 @@ class Shutdown:
         """Wait for the end; a signal begins it, and each further one hurries.
 
         *timeout* counts from the first signal on.
-
-        Raises:
-            RuntimeError: In a handler, which would wait for itself.
         """
         seconds("serve", "timeout", timeout)
         system = self._system
         system.bind()
         if waits_inside(system) is not None:
-            msg = (
+            raise RuntimeError(
                 "serve waits until all actors have stopped, so a handler cannot wait for serve; "
                 "call it outside of actors"
             )
-            raise RuntimeError(msg)
 
         def signalled(name: str) -> None:
             urgent = self.phase is not Phase.RUNNING

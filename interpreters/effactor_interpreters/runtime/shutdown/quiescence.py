@@ -28,7 +28,6 @@ class Rest:
     """Checks until the system is at rest. It is also the reply object of its probes."""
 
     def __init__(self, system: System, callback: Callable[[], None]) -> None:
-        """Begin to look soon."""
         self._system = system
         self._callback = callback
         self._left = 0

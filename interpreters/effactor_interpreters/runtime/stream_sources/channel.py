@@ -46,7 +46,6 @@ class Channel(Pulled[A]):
                 dropped. `"drop_oldest"`: the oldest item is dropped.
 
         Raises:
-            TypeError: If *capacity* is not an integer.
             ValueError: If *capacity* is below 1, or *overflow* is unknown.
         """
         super().__init__()
@@ -55,8 +54,7 @@ class Channel(Pulled[A]):
         self._capacity: int = count("Channel", "capacity", capacity)
         if overflow not in _RULES:
             rules = " or ".join(map(repr, _RULES))
-            msg = f"Channel: overflow must be {rules}, got {quoted(overflow)}"
-            raise ValueError(msg)
+            raise ValueError(f"Channel: overflow must be {rules}, got {quoted(overflow)}")
         self._overflow: Overflow = overflow
         self._items: deque[A] = deque()
         self._error: BaseException | None = None
@@ -111,14 +109,9 @@ class Channel(Pulled[A]):
             self._has_room()
 
     def fail(self, error: BaseException) -> None:
-        """Close the channel with an error, which the consumer receives after the waiting items.
-
-        Raises:
-            TypeError: If *error* is not an exception.
-        """
+        """Close the channel with an error, which the consumer receives after the waiting items."""
         if not isinstance(error, BaseException):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"fail: error must be an exception, got {quoted(error)}"
-            raise TypeError(msg)
+            raise TypeError(f"fail: error must be an exception, got {quoted(error)}")
         if not self._is_closed:
             self._error = error
             self.close()
@@ -151,11 +144,10 @@ class Channel(Pulled[A]):
         if self._is_closed:
             return None
         if self._taker is not None and not self._taker.done():
-            msg = (
+            raise RuntimeError(
                 "a Channel must have only one consumer, but another stream or loop already waits "
                 "for its items; create a Channel for each consumer"
             )
-            raise RuntimeError(msg)
         self._taker = self._future()
         return self._taker
 

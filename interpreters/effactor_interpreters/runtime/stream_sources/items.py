@@ -88,11 +88,10 @@ class _Pump:
                 task.result()  # it raises what the stream has failed with
             return None
         if self._given is not None and not self._given.done():
-            msg = (
+            raise RuntimeError(
                 "items: another task already waits for these items; call system.items() once for "
                 "each loop"
             )
-            raise RuntimeError(msg)
         system.bind()
         given = self._given = system.loop.create_future()
         if task is None:

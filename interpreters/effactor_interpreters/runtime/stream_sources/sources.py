@@ -30,7 +30,6 @@ class Iteration:
     """Takes the items of an iterable."""
 
     def __init__(self, loop: AbstractEventLoop, items: Iterable[Any]) -> None:
-        """Begin to iterate."""
         self._loop = loop
         self._items = iter(items)
         self._has_begun = False
@@ -70,7 +69,6 @@ class Reader:
     """
 
     def __init__(self, system: System, items: AsyncIterable[Any], ahead: int) -> None:
-        """Begin nothing yet."""
         self._loop: AbstractEventLoop = system.loop
         self._items = items
         self._ahead = ahead

@@ -62,7 +62,6 @@ class ReplyStream(Iterated[Any]):
         """Wait for the next item.
 
         Raises:
-            StopAsyncIteration: After the last one.
             AskFailed: Or what the handler raised, after the items that came before.
         """
         stream, taker = self._stream, None
@@ -94,21 +93,17 @@ class ReplyStream(Iterated[Any]):
         if error is None:
             raise StopAsyncIteration
         if isinstance(error, StopAsyncIteration):  # would be taken for a good end
-            msg = f"{stream.cell.full_path} raised StopAsyncIteration"
-            raise RuntimeError(msg) from error  # noqa: TRY004 - no type is wrong
+            raise RuntimeError(  # noqa: TRY004 - no type is wrong
+                f"{stream.cell.full_path} raised StopAsyncIteration"
+            ) from error
         raise error
 
     def __await__(self) -> NoReturn:
-        """Refuse.
-
-        Raises:
-            TypeError: Always: there is not one reply to wait for.
-        """
-        msg = (
+        """Refuse."""
+        raise TypeError(
             'ask_stream: a stream cannot be awaited; write "async for item in '
             'ref.ask_stream(...)", or "await ref.ask(...)" for a list of all items'
         )
-        raise TypeError(msg)
 
     @override
     async def aclose(self) -> None:

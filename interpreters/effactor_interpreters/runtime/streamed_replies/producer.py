@@ -25,7 +25,6 @@ async def produce(stream: Stream, generator: Any) -> Any:
     """Send the items of a handler that is an async generator; return `END`.
 
     Raises:
-        CancelledError: If the consumer has left.
         Deadlock: See `room`.
     """
     stream.generates = True

@@ -345,7 +345,6 @@ class ActorSystem:
             The messages, for one loop. The object is also an async context manager.
 
         Raises:
-            TypeError: If *topic* is neither, or *capacity* is not an integer.
             ValueError: If *capacity* is less than 1.
         """
         self._system.bind()
@@ -366,9 +365,6 @@ class ActorSystem:
         Returns:
             The items, for one loop. The object is also an async context manager. It raises the
             failures of the stream, as `run_free` does.
-
-        Raises:
-            TypeError: If *stream* is not a stream.
         """
         a_stream("items", "stream", stream)
         return Items(self._system, stream)
@@ -496,7 +492,6 @@ class ActorSystem:
         Raises:
             RuntimeError: In a handler, or in a task that a handler awaits, because it would wait
                 for itself.
-            TypeError: If *timeout* is not a number.
             ValueError: If *mode* is unknown, or *timeout* is negative or not finite.
         """
         system = self._system

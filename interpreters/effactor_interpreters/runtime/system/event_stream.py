@@ -85,12 +85,8 @@ class Events:
         own messages cause new events, and so on without end.
 
         Args:
-            listener: A function of one event.
             kinds: The classes of events to receive; none for all events. A base class such as
                 `MessageEvent` includes its subclasses.
-
-        Returns:
-            The subscription. End it with `cancel` or with `with`.
 
         Raises:
             TypeError: If *listener* is not a function or is a coroutine function, or a kind is not
@@ -98,19 +94,20 @@ class Events:
             RuntimeError: In another thread or event loop than the system's.
         """
         if not callable(listener):
-            msg = f"subscribe: listener must be a function of an event, got {quoted(listener)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"subscribe: listener must be a function of an event, got {quoted(listener)}"
+            )
         if inspect.iscoroutinefunction(listener):
-            msg = (
+            raise TypeError(
                 f"subscribe: listener must not be a coroutine function, got {quoted(listener)}; "
                 "iterate over events.stream() in a task of its own"
             )
-            raise TypeError(msg)
         chosen: set[type[events.SystemEvent]] = set()
         for kind in kinds:
             if not (isinstance(kind, type) and issubclass(kind, events.SystemEvent)):  # pyright: ignore[reportUnnecessaryIsInstance]
-                msg = f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
-                raise TypeError(msg)
+                raise TypeError(
+                    f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
+                )
             chosen |= {each for each in _ALL if issubclass(each, kind)}
         check_here(self._system, "subscribe")
         subscription = Subscription(self, listener, frozenset(chosen) if kinds else _ALL)
@@ -122,17 +119,12 @@ class Events:
         """Iterate over the events from now on: `async for event in system.events.stream()`.
 
         Args:
-            kinds: See `subscribe`.
             capacity: Number of events that can wait for the loop. If there are more, the oldest are
                 dropped and counted in `missed`.
 
         Returns:
             An async iterator, which is also a context manager. It ends when the system has shut
             down.
-
-        Raises:
-            TypeError: If a kind is not a class of events, or *capacity* is not an integer.
-            ValueError: If *capacity* is below 1.
         """
         made = EventStream(self, kinds, capacity, self._system)
         if self._over:
@@ -226,11 +218,7 @@ class EventStream:
         return self
 
     async def __anext__(self) -> Any:
-        """Wait for the next event.
-
-        Raises:
-            StopAsyncIteration: After `close`, or when the system is shut down.
-        """
+        """Wait for the next event."""
         while not self._waiting:
             if self._ended:
                 raise StopAsyncIteration

@@ -193,11 +193,10 @@ def _call(operation: ops.Call[Any], fiber: Fiber) -> Any:
         return answer
     if is_program(answer):
         made = function_name(operation.function)
-        msg = (
+        raise TypeError(
             f"free_call: {made} returned a Program, which free_call does not run; leave out "
             f'free_call, as in "yield from {made}(...)"'
         )
-        raise TypeError(msg)
     return await_in_task(fiber, answer, operation)
 
 

@@ -113,26 +113,22 @@ class PrivateSystem(System):
 
 
 async def start(actor: Actor[M], name: str | None = None, how: Props = DEFAULT) -> ActorRef[M]:
-    """Start a ready instance in a private system; return its ref after `on_started`.
-
-    Raises:
-        RuntimeError: If it was started or spawned before, or no event loop runs.
-    """
+    """Start a ready instance in a private system; return its ref after `on_started`."""
     kind = type(actor).__name__
     cell = getattr(actor, "_cell", None)
     if isinstance(cell, Cell):
         state = "already runs" if cell.is_alive else "has stopped and cannot start again"
-        msg = f"start: this {kind} {state} ({cell.full_path}); create a new {kind}(...)"
-        raise RuntimeError(msg)  # noqa: TRY004 - its type is right
+        raise RuntimeError(  # noqa: TRY004 - its type is right
+            f"start: this {kind} {state} ({cell.full_path}); create a new {kind}(...)"
+        )
     check_spawn("start", lambda: actor, name)
     try:
         asyncio.get_running_loop()
     except RuntimeError:
-        msg = (
+        raise RuntimeError(
             f"start: there is no running event loop; write await {kind}(...).start() in a "
             "coroutine that asyncio.run runs"
-        )
-        raise RuntimeError(msg) from None
+        ) from None
     return await PrivateSystem().start(actor, name, how)
 
 

@@ -190,16 +190,14 @@ class Registry(Scheduler):
         if not isinstance(actor, Actor):  # pyright: ignore[reportUnnecessaryIsInstance]
             if inspect.iscoroutine(actor):
                 actor.close()
-            msg = f"spawn: {quoted(factory)} must return an Actor, got {quoted(actor)}"
-            raise TypeError(msg)
+            raise TypeError(f"spawn: {quoted(factory)} must return an Actor, got {quoted(actor)}")
         kind = type(actor)
         # What the class has just made by `object.__new__` is new.
         if (kind is not factory or kind.__new__ is not _NEW) and hasattr(actor, "_cell"):
-            msg = (
+            raise TypeError(
                 f"spawn: {quoted(factory)} returned an actor that is already spawned; create a new "
                 "actor"
             )
-            raise TypeError(msg)
         if check is not None:
             check(actor)
         how = how.over(_declared(kind, factory))
@@ -242,8 +240,9 @@ class Registry(Scheduler):
         chosen: Any = chooses.actor.subscriptions()
         if not isinstance(chosen, Iterable):
             kind = type(chooses.actor).__name__
-            msg = f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
+            )
         every: list[Any] = [*chooses.behavior.topics, *chosen]
         for wanted in every:
             self.topics.subscribe(subscription_of("subscriptions", wanted), cell)
@@ -344,8 +343,7 @@ class Registry(Scheduler):
             ActorNotFound: If there is none.
         """
         if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"get_actor: path must be a string, got {quoted(path)}"
-            raise TypeError(msg)
+            raise TypeError(f"get_actor: path must be a string, got {quoted(path)}")
         cell = self.cells.get(path) or self.cells.get(self.relative(path))
         if cell is None:
             raise ActorNotFound(path, self.nearest(path))
@@ -386,7 +384,6 @@ class Registry(Scheduler):
 
         Raises:
             ActorNotFound: If there is no actor at the path.
-            TypeError: If it is neither a path nor a ref.
         """
         if isinstance(target, str):
             return binding_of(self.reached(target))
@@ -395,8 +392,9 @@ class Registry(Scheduler):
             hint = ""
             if callable(target) or hasattr(type(target), "on_receive"):
                 hint = "; spawn the actor first, and use the ref that spawn returns"
-            msg = f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
+            )
         bound = binding_of(target)
         if not isinstance(bound, Unbound):
             return bound

@@ -112,11 +112,11 @@ def load(system: System, states: Mapping[str, Any], unknown: Unknown) -> Corouti
     """Do what `ActorSystem.load_state` promises; wrong arguments are errors at once."""
     _check_outside(system, "load_state")
     if not isinstance(states, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
-        msg = f"load_state: states must be a mapping of paths to states, got {quoted(states)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"load_state: states must be a mapping of paths to states, got {quoted(states)}"
+        )
     if unknown not in ("fail", "skip"):  # no set: it may be unhashable
-        msg = f'load_state: unknown must be "fail" or "skip", got {quoted(unknown)}'
-        raise ValueError(msg)
+        raise ValueError(f'load_state: unknown must be "fail" or "skip", got {quoted(unknown)}')
     return _load(system, _targets(system, states, unknown))
 
 
@@ -124,11 +124,10 @@ def _check_outside(system: System, where: str) -> None:
     check_here(system, where)
     cell = system.current_cell()
     if cell is not None and cell.system is system:
-        msg = (
+        raise RuntimeError(
             f"{where} waits for the handlers of all actors, so a handler of {cell.full_path} "
             "cannot wait for it; call it outside of actors"
         )
-        raise RuntimeError(msg)
 
 
 async def _save(system: System) -> dict[str, Any]:
@@ -164,21 +163,20 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
     missing: dict[str, tuple[str, ...]] = {}
     for path, state in states.items():
         if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"load_state: the keys of states must be paths, got {quoted(path)}"
-            raise TypeError(msg)
+            raise TypeError(f"load_state: the keys of states must be paths, got {quoted(path)}")
         cell = system.cells.get(path) or system.cells.get(system.relative(path))
         if cell is None or not cell.is_alive:
             missing[path] = system.nearest(path)
         elif cell in found:
-            msg = f"load_state: states has {cell.ref.path!r} twice, also as {cell.full_path!r}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"load_state: states has {cell.ref.path!r} twice, also as {cell.full_path!r}"
+            )
         elif type(cell.actor).load_state is Actor.load_state:
             kind = type(cell.actor).__name__
-            msg = (
+            raise TypeError(
                 f"load_state: there is a state for {cell.full_path}, but {kind} has no load_state; "
                 f"define {kind}.load_state(self, state), or leave {quoted(path)} out"
             )
-            raise TypeError(msg)
         else:
             found[cell] = _copied(path, state)
     if missing and unknown == "fail":

@@ -78,8 +78,9 @@ class System(Registry):
     ) -> None:
         is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
         if not is_text or name == "" or "/" in (name or ""):
-            msg = f"ActorSystem: name must be a string without slashes, got {quoted(name)}"
-            raise ValueError(msg)
+            raise ValueError(
+                f"ActorSystem: name must be a string without slashes, got {quoted(name)}"
+            )
         a_strategy("ActorSystem: strategy", strategy)
         if world is None:
             world = world_here()
@@ -103,8 +104,7 @@ class System(Registry):
         if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
             made = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
             made = "; write RedisBroker(url)" if isinstance(broker, str) else made
-            msg = f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}"
-            raise TypeError(msg)
+            raise TypeError(f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}")
         self.given_broker = broker
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
@@ -146,11 +146,10 @@ class System(Registry):
         task: Any = asyncio.current_task()
         system: System | None = task.system if isinstance(task, Cell) else _HERE.get()
         if system is None:
-            msg = (
+            raise RuntimeError(
                 f'{where}: there is no current actor system; write the loop inside of "async with '
                 'ActorSystem()", or write "async for item in system.items(stream)"'
             )
-            raise RuntimeError(msg)
         return system
 
     def enter(self) -> None:

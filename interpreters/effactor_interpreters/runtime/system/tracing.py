@@ -34,12 +34,10 @@ def trace_messages(system: ActorSystem, provider: TracerProvider | None = None) 
 
     Raises:
         ModuleNotFoundError: If the OpenTelemetry API is not installed.
-        TypeError: If *system* is no `ActorSystem`.
         RuntimeError: In another thread or event loop than the system's.
     """
     if not hasattr(system, "events"):
-        msg = f"trace_messages: system must be an ActorSystem, got {quoted(system)}"
-        raise TypeError(msg)
+        raise TypeError(f"trace_messages: system must be an ActorSystem, got {quoted(system)}")
     return system.events.subscribe(_Tracing(provider), events.MessageEvent)
 
 
@@ -51,8 +49,9 @@ class _Tracing:
         try:
             from opentelemetry import context, propagate, trace
         except ModuleNotFoundError as error:
-            msg = "trace_messages needs OpenTelemetry: pip install 'effactor[otel]'"
-            raise ModuleNotFoundError(msg, name=error.name) from None
+            raise ModuleNotFoundError(
+                "trace_messages needs OpenTelemetry: pip install 'effactor[otel]'", name=error.name
+            ) from None
         self._context, self._propagate, self._trace = context, propagate, trace
         self._tracer = trace.get_tracer("effactor", tracer_provider=provider)
         self._outside = context.create_key("effactor-outside")  # the context before the message

@@ -45,11 +45,10 @@ class Messages(Pulled[Any]):
             source.leave()
             return None
         if source.waiter is not None and not source.waiter.done():
-            msg = (
+            raise RuntimeError(
                 "messages: another task already waits for these messages; call system.messages() "
                 "once for each loop"
             )
-            raise RuntimeError(msg)
         source.waiter = source.system.loop.create_future()
         return source.waiter
 

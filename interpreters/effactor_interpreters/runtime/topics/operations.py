@@ -42,11 +42,10 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
         cell = owner.front
     else:
         verb = "free_unsubscribe" if operation.ends else "free_subscribe"
-        msg = (
+        raise RuntimeError(
             f"{verb}: this program does not run in an actor's handler; name the actor, as in "
             f"{verb}(topic, ref)"
         )
-        raise RuntimeError(msg)
     if operation.ends:
         if cell is not None:
             system.topics.unsubscribe(operation.subscription, cell)

@@ -238,28 +238,22 @@ class Subscriptions:
         self._changed()
 
     def _check(self, topic: Topic[Any], subscriber: Cell | Subscriber) -> None:
-        """Refuse a topic that others use with another type, or whose messages find no handler.
-
-        Raises:
-            TypeError: If it is one.
-        """
+        """Refuse a topic that others use with another type, or whose messages find no handler."""
         known = self._topic(topic.name)
         if known is not None and known.type != topic.type:
-            msg = (
+            raise TypeError(
                 f"topic {topic.name!r} is declared with {named(known.type)} elsewhere in this "
                 f"system, and with {named(topic.type)} here; use the same type"
             )
-            raise TypeError(msg)
         if isinstance(subscriber, Cell):
             router = subscriber.leads
             behavior = subscriber.behavior if router is None else router.behavior
             for kind in topic.classes:
                 if kind is not object and not (kind in behavior.every or behavior.resolve(kind)):
-                    msg = (
+                    raise TypeError(
                         f"{subscriber.full_path} has no handler for {kind.__name__}, a message "
                         f"type of the topic {topic.name!r}"
                     )
-                    raise TypeError(msg)
 
     def unsubscribe(self, subscription: Subscription[Any], subscriber: Cell | Subscriber) -> None:
         """Take a subscription back, if there is one that is equal."""
@@ -307,11 +301,7 @@ class Subscriptions:
 
 
 def decode(topic: Topic[Any] | None, encoded: Encoded) -> Any:
-    """Decode a message of a topic; without one, only Python's own types can be decoded.
-
-    Raises:
-        Undecodable: If it is no message of the topic.
-    """
+    """Decode a message of a topic; without one, only Python's own types can be decoded."""
     if topic is None:
         return _BUILTINS.decode(encoded)
     message = topic.codec.decode(encoded)

@@ -49,9 +49,6 @@ class Activations:
         """Return the activation of a class and an id, which is running if there was one.
 
         *how* are keywords of `spawn`, for its next incarnation.
-
-        Raises:
-            TypeError: If an actor of another class that has the same name is active.
         """
         name = name_of(where, cls, id_)
         activation = self.active.get(name)
@@ -61,11 +58,10 @@ class Activations:
             self._kinds[name.kind] = cls
             return Activation(self, name, cls, props(where, how))
         if activation.kind is not cls:
-            msg = (
+            raise TypeError(
                 f"{where}: {name} is already active with another class of the same name; "
                 f"deactivate the actor first, or rename the class {cls.__name__}"
             )
-            raise TypeError(msg)
         if how:
             activation.how = props(where, how)
         return activation
@@ -95,11 +91,10 @@ class Activations:
         if inbox_at_server(cell) is not None:
             close(cell, "cannot use its mailbox")
             stopped(cell)
-            msg = (
+            raise ValueError(
                 f"{activation.name} cannot have the mailbox {configuration.props.mailbox!r}, "
                 "because all ids would share its messages; use a MemoryMailbox"
             )
-            raise ValueError(msg)
         if configuration.inbox is None:
             # Messages must be in one place, even in a world where they would be under way.
             configuration.inbox = FifoInbox(None, "block")

@@ -61,26 +61,27 @@ class VirtualActorRegistry(Messages):
         *,
         idle_seconds: float | None = None,
     ) -> None:
-        """Start without active actors."""
         if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"VirtualActorRegistry: system must be an ActorSystem, got {quoted(system)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"VirtualActorRegistry: system must be an ActorSystem, got {quoted(system)}"
+            )
         if store is not None and not isinstance(store, RegistryStore):  # pyright: ignore[reportUnnecessaryIsInstance]
             made = f"; write {store.__name__}()" if isinstance(store, type) else ""
-            msg = f"VirtualActorRegistry: store must be a RegistryStore, got {quoted(store)}{made}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"VirtualActorRegistry: store must be a RegistryStore, got {quoted(store)}{made}"
+            )
         idle = None
         if idle_seconds is not None:
             if number("VirtualActorRegistry", "idle_seconds", idle_seconds) == 0:
-                msg = "VirtualActorRegistry: idle_seconds must be > 0, got 0; None means no limit"
-                raise ValueError(msg)
+                raise ValueError(
+                    "VirtualActorRegistry: idle_seconds must be > 0, got 0; None means no limit"
+                )
             idle = AfterIdle(idle_seconds)
         if system_of(system).virtual_actors is not None:
-            msg = (
+            raise RuntimeError(
                 f"VirtualActorRegistry: {quoted(system)} already has a registry, and a system can "
                 "have only one; get it with VirtualActorRegistry.of(system)"
             )
-            raise RuntimeError(msg)
         super().__init__(Activations(system_of(system), store, idle))
         system_of(system).virtual_actors = self
 
@@ -92,15 +93,15 @@ class VirtualActorRegistry(Messages):
             LookupError: If the system has none.
         """
         if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = f"VirtualActorRegistry.of: system must be an ActorSystem, got {quoted(system)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"VirtualActorRegistry.of: system must be an ActorSystem, got {quoted(system)}"
+            )
         registry = system_of(system).virtual_actors
         if registry is None:
-            msg = (
+            raise LookupError(
                 f"VirtualActorRegistry.of: {quoted(system)} has no registry yet; create one with "
                 "VirtualActorRegistry(system)"
             )
-            raise LookupError(msg)
         return registry
 
     async def deactivate(self, cls: type[Actor[Any]], id: str) -> None:  # noqa: A002
@@ -187,11 +188,10 @@ class VirtualActorRegistry(Messages):
             TypeError: If *callback* is not a function, or is an async function.
         """
         if not callable(callback) or inspect.iscoroutinefunction(callback):
-            msg = (
+            raise TypeError(
                 "on_deactivate: callback must be a plain function of the id, got "
                 f"{quoted(callback)}"
             )
-            raise TypeError(msg)
         mark = object()
         callbacks = self._activations.callbacks
         callbacks[mark] = callback

@@ -128,11 +128,10 @@ class SQLiteRegistryStore(RegistryStore):
 
     def _opened(self) -> sqlite3.Connection:
         if self._connection is None:
-            msg = (
+            raise RuntimeError(
                 f"SQLiteRegistryStore: {quoted(self._path)} is closed; close the store only after "
                 "its system has shut down"
             )
-            raise RuntimeError(msg)
         return self._connection
 
     def close(self) -> None:

@@ -63,12 +63,6 @@ class Conditions:
         """Tell whether a strategy that has no schedule left has found all outcomes.
 
         What is planned may make a difference between orders that `dpor` takes to be the same.
-
-        Args:
-            strategy: The strategy's name.
-
-        Returns:
-            False for `dpor` where it knows too little.
         """
         return strategy != "dpor" or self.reduces
 
@@ -91,10 +85,6 @@ class Conditions:
 
     def in_words(self, time: TimeMode, injected: Mapping[str, int] | None = None) -> list[str]:
         """Say in words under which conditions the runs took place: a finding holds only for these.
-
-        Args:
-            time: When timers fire.
-            injected: How many faults happened, by kind.
 
         Returns:
             Texts such as `time async` and `at most 2 faults`.
@@ -152,49 +142,26 @@ def conditions_of(
     """Check the arguments of `explore` and `simulate`.
 
     Args:
-        where: The function that received them, for errors.
         faults: What may go wrong, or None.
-        delivery: In which order messages arrive.
-        lossy: Whether any message may be lost.
-        duplicating: Whether any message may come twice.
-        jitter: By what part of its time a sleep of asyncio may take longer than another.
-
-    Returns:
-        The conditions.
-
-    Raises:
-        TypeError: If *faults* is no `Faults`, or a flag no bool.
-        ValueError: If there is no such *delivery*, or *jitter* is not from 0 to 10.
     """
     number(where, "jitter", jitter, kind="part of a sleep's time, such as 0.1", most=_MOST_JITTER)
     check_faults(where, faults)
     check_delivery(where, delivery)
     for name, flag in (("lossy", lossy), ("duplicating", duplicating)):
         if not isinstance(flag, bool):  # pyright: ignore[reportUnnecessaryIsInstance]
-            msg = (
+            raise TypeError(
                 f"{where}: {name} must be True or False, got {quoted(flag)}; for a bounded "
                 "number of faults write faults=Faults(...)"
             )
-            raise TypeError(msg)
     made = Conditions(delivery, lossy, duplicating, faults, round(jitter, 3))
     return CALM if made == CALM else made  # runs compare it by `is`
 
 
 def check_reduction(where: str, strategy: str, conditions: Conditions) -> None:
-    """Refuse `dpor` where it would leave out what matters.
-
-    Args:
-        where: The function that received them, for the error.
-        strategy: The strategy's name.
-        conditions: The conditions.
-
-    Raises:
-        ValueError: If partial-order reduction knows nothing of some of them.
-    """
+    """Refuse `dpor` where it would leave out what matters."""
     if strategy == "dpor" and (conditions.may_fail or conditions.delivery != "fifo"):
-        msg = (
+        raise ValueError(
             f'{where}: strategy "dpor" does not support random faults, and supports only '
             'delivery="fifo"; use "portfolio" or "deviations", or plan each fault with '
             "Faults(budget=0, plan=(...))"
         )
-        raise ValueError(msg)

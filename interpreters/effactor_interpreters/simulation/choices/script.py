@@ -35,9 +35,6 @@ def identity(event: Event) -> int:
     In parts, so that a changed program's events are recognised: numbers shift when something
     is added, and names stay.
 
-    Args:
-        event: The event.
-
     Returns:
         `IDENTITY_BYTES` bytes: who caused it, whom it happens to and what it is, all three
         without numbers; its number among the effects of its cause; and a hash of its whole key.

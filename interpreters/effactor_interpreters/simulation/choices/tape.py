@@ -58,14 +58,7 @@ class Tape:
         self.footprints: Footprints | None = getattr(chooser, "footprints", None)
 
     def choose(self, options: Sequence[Event]) -> int:
-        """Take one of *options*.
-
-        Args:
-            options: What may happen, in the default order.
-
-        Returns:
-            The index taken.
-        """
+        """Take one of *options*."""
         index = self._chooser(len(self.choices), options)
         width = len(options)
         if width > 1:
@@ -80,11 +73,7 @@ class Tape:
         """Take one of *options*, or one of *faults*, which come after them.
 
         Args:
-            options: What may happen, in the default order.
             faults: What may go wrong instead; at least one.
-
-        Returns:
-            The index taken, of both together.
         """
         index = self._chooser(len(self.choices), [*options, *faults])
         self.choices.append(index)
@@ -99,7 +88,6 @@ class Tape:
         """Choose whether a fault happens within a step, and which.
 
         Args:
-            spared: The option that none happens.
             faults: Those that could, at least one.
 
         Returns:
@@ -116,11 +104,7 @@ class Tape:
         return None if index == 0 else index - 1
 
     def deviations(self) -> dict[int, int]:
-        """List the choices that are not the default.
-
-        Returns:
-            Index taken, by position.
-        """
+        """List the choices that are not the default."""
         return {position: index for position, index in enumerate(self.choices) if index}
 
 
@@ -150,7 +134,6 @@ class Following:
     """Follows recorded deviations, and the default elsewhere.
 
     Args:
-        deviations: Index to take, by position.
         strict: Whether a deviation that does not exist here is an error; else the
             last option is taken.
     """

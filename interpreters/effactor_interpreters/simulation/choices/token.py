@@ -82,11 +82,7 @@ class Recording:
     failed: bool = False
 
     def encode(self) -> str:
-        """Write the token.
-
-        Returns:
-            Text such as `ef4:AAECAw`.
-        """
+        """Write the token."""
         data = bytearray()
         delivery = ORDERS.index(self.delivery) + len(ORDERS) * self.failed
         _varint(data, _MODES.index(self.time) + len(_MODES) * delivery)
@@ -134,7 +130,6 @@ def fingerprint(
     such as a log entry: no schedule depends on them.
 
     Args:
-        records: The part of a run that its token decides about.
         counted: Paths of the actors of which those effects count too, because faults are found by
             their number.
 
@@ -156,14 +151,7 @@ def decode(token: str, scenario: str | None) -> Recording:
     """Read a token.
 
     Args:
-        token: What `Recording.encode` wrote.
         scenario: Name of the scenario to replay it with; None for any.
-
-    Returns:
-        The recording.
-
-    Raises:
-        BadToken: If it is no token, or one of another scenario.
     """
     is_text = isinstance(token, str)  # pyright: ignore[reportUnnecessaryIsInstance]
     if is_text and token.startswith(_OLD):

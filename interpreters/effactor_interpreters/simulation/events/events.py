@@ -282,9 +282,7 @@ def takings(
     is no order, but for that of priorities. An inbox that is not of this package has its own.
 
     Args:
-        cell: The actor.
         held: Says of an envelope whether a fault holds it up; None while there is no such fault.
-        in_order: Whether messages of one sender stay in order.
 
     Returns:
         The events; None if there is nothing to take.

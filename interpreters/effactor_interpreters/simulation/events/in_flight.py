@@ -36,11 +36,7 @@ _DEFAULT_ORDER: Final = attrgetter("order")
 
 
 class InFlight:
-    """All events that may still happen, but for timers.
-
-    Args:
-        order: In which order messages arrive.
-    """
+    """All events that may still happen, but for timers."""
 
     __slots__ = ("_causality", "_in_order", "_inboxes", "_lines", "_loose", "_unstashed")
 
@@ -58,7 +54,6 @@ class InFlight:
         """Let a message arrive.
 
         Args:
-            event: The message.
             first: Whether it is an item of the runtime's own that arrives before what is under
                 way from the same sender, and not behind it.
         """
@@ -193,7 +188,6 @@ class InFlight:
         """Take out what is not under way any more.
 
         Args:
-            event: What has been sent.
             happened: Whether it arrives; it is lost otherwise.
         """
         if type(event) is Delivery:
@@ -209,11 +203,7 @@ class InFlight:
             self._causality.over(event, happened=happened)
 
     def lose_mail(self, cell: Cell) -> list[Delivery]:
-        """Remove all messages to an actor; the runtime's own items stay.
-
-        Returns:
-            The lost messages. Their senders do not know it yet.
-        """
+        """Remove all messages to an actor; the runtime's own items stay."""
         channels = [channel for channel in self._lines if channel[1] is cell]
         lines: list[Any] = [self._lines[channel] for channel in channels]
         if cell in self._unstashed:

@@ -22,31 +22,16 @@ ORDERS: Final[tuple[Order, ...]] = get_args(Order)
 
 
 def check_delivery(where: str, delivery: object) -> None:
-    """Refuse an order that does not exist.
-
-    Args:
-        where: The function that received it, for the error.
-        delivery: What was given.
-
-    Raises:
-        ValueError: If it is not one of `ORDERS`.
-    """
+    """Refuse an order that does not exist."""
     if delivery not in ORDERS:
         known = ", ".join(f'"{order}"' for order in ORDERS)
-        msg = f"{where}: delivery must be one of {known}, got {quoted(delivery)}"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: delivery must be one of {known}, got {quoted(delivery)}")
 
 
 def any_of(line: list[Delivery]) -> list[Delivery]:
     """List what may arrive next from one sender where messages are unordered.
 
     The runtime's own items stay where they are, and so does what is behind them.
-
-    Args:
-        line: What is on its way from one sender to one receiver.
-
-    Returns:
-        The messages.
     """
     found: list[Delivery] = []
     for event in line:

@@ -35,12 +35,7 @@ def ending(what: str, source: str = "", *, past: bool = False) -> str:
     """Say that the time of a timer is over.
 
     Args:
-        what: What the timer is for, in words.
         source: Who set the timer; empty to leave that out.
-        past: Whether to use the past tense.
-
-    Returns:
-        Text such as `the sleep of 1 s in checkout#1 ends`.
     """
     verbs = next((verbs for kind, verbs in _VERBS.items() if what.startswith(kind)), _FIRES)
     article = "" if what.startswith("a ") or not source else "the "
@@ -103,12 +98,7 @@ class VirtualTimer:
         return self.latest > self.when
 
     def is_before(self, other: VirtualTimer, *, beats: bool) -> bool:
-        """Tell whether it has to fire, or be cancelled, before another may fire.
-
-        Args:
-            other: The other timer.
-            beats: Whether that one may beat what is under way.
-        """
+        """Tell whether it has to fire, or be cancelled, before another may fire."""
         if other.is_sleep:
             return self.latest < other.when
         return self.when < other.when and not (beats and self.is_sleep)
@@ -132,11 +122,7 @@ class Timers:
         heapq.heappush(self.heap, timer)
 
     def due(self, *, beats: bool = False) -> list[VirtualTimer]:
-        """List the timers that may be next, those with the earliest deadline first.
-
-        Args:
-            beats: Whether one may beat what is under way.
-        """
+        """List the timers that may be next, those with the earliest deadline first."""
         heap = self.heap
         while heap and heap[0].cancelled:
             heapq.heappop(heap)

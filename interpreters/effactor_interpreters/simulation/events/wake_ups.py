@@ -118,9 +118,6 @@ def frames_of(suspended: Any) -> Iterator[FrameType]:
 def place_of(suspended: Any) -> list[Any]:
     """Say where a coroutine waits, and with which variables.
 
-    Args:
-        suspended: A coroutine or generator that has yielded.
-
     Returns:
         For each frame, the innermost last: its code, the instruction and the values of its
         variables.
@@ -177,9 +174,6 @@ class WakeUps:
     def among(self, others: list[Event]) -> list[Event]:
         """Add those that may go on to what else may happen.
 
-        Args:
-            others: Messages and the like, in the default order.
-
         Returns:
             All of them, in the default order: who has let others go on comes after what was
             under way then.
@@ -207,11 +201,6 @@ class WakeUps:
     def take_turn(self, world: SimulatedWorld, options: Sequence[Event], *, timers: bool) -> bool:
         """Let those that busy-wait go on, if it is their turn.
 
-        Args:
-            world: The world.
-            options: What else may happen next.
-            timers: Whether timers may fire.
-
         Returns:
             False if something else has to happen first.
         """
@@ -233,14 +222,7 @@ class WakeUps:
         return bool(able)
 
     def check(self, steps: int) -> None:
-        """Find out whether somebody waits in vain.
-
-        Args:
-            steps: How many steps there were.
-
-        Raises:
-            Livelock: If so.
-        """
+        """Find out whether somebody waits in vain."""
         if self.waiting:
             advice = (
                 "waits in a loop with asyncio.sleep(0), so virtual time never advances; write "

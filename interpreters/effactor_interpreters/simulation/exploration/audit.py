@@ -70,29 +70,19 @@ def is_due(share: float, number: int) -> bool:
 def check_share(where: str, share: Any) -> float:
     """Check a share of runs.
 
-    Args:
-        where: The function that received it, for the error.
-        share: What was given.
-
     Returns:
         The share; for True and False, all and none.
-
-    Raises:
-        ValueError: If it is no number from 0 to 1.
     """
     is_number = isinstance(share, int | float)
     if not is_number or not 0 <= share <= 1:
-        msg = f"{where}: audit must be a share of the runs, from 0 to 1, got {quoted(share)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: audit must be a share of the runs, from 0 to 1, got {quoted(share)}"
+        )
     return float(share)
 
 
 def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism | None:
     """Run a schedule again and compare.
-
-    Args:
-        first: The run.
-        again: Runs the same schedule once more.
 
     Returns:
         What differs first; None if nothing does.
@@ -123,9 +113,6 @@ def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism
 
 def contradiction(failing: Run[Any]) -> NonDeterminism:
     """Make the error for a schedule that fails now and has passed before.
-
-    Args:
-        failing: The run that failed.
 
     Returns:
         The finding; it points to the line that raised.

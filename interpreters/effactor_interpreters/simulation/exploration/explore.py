@@ -175,15 +175,7 @@ class Failure:
 
 
 def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) -> Failure:
-    """Return what there is to say of a run that failed.
-
-    Args:
-        run: The run.
-        scenario: What was run.
-
-    Returns:
-        The failure, without how it was found.
-    """
+    """Return what there is to say of a run that failed."""
     assert run.error is not None
     return Failure(
         run.error,
@@ -378,11 +370,10 @@ def explore(
     check_jobs("explore", jobs, strategy, plan)
     check_budget("explore", budget)
     if progress is not None and not callable(progress):
-        msg = (
+        raise TypeError(
             "explore: progress must be a function of the number of runs and of steps, got "
             f"{quoted(progress)}"
         )
-        raise TypeError(msg)
     deadline = None if budget is None else perf_counter() + budget
 
     trials = Trials(scenario, seed, time, max_steps, conditions, audited)

@@ -85,57 +85,30 @@ class _Part:
 
 
 def check_jobs(where: str, jobs: int, strategy: str, plan: Strategy) -> None:
-    """Check the number of processes, and whether the strategy can use several.
-
-    Args:
-        where: The function that received it, for the error.
-        jobs: What was given.
-        strategy: The strategy's name.
-        plan: The strategy.
-
-    Raises:
-        ValueError: If *jobs* is no integer of at least 1, or the strategy enumerates.
-    """
+    """Check the number of processes, and whether the strategy can use several."""
     check_count(where, "jobs", jobs)
     if jobs > 1 and not hasattr(plan, "independent"):
-        msg = (
+        raise ValueError(
             f'{where}: jobs={jobs} needs a strategy that draws its schedules, such as "portfolio"; '
             f"{strategy!r} derives each schedule from the previous one, so it needs jobs=1"
         )
-        raise ValueError(msg)
 
 
 def check_budget(where: str, budget: object) -> None:
-    """Check a budget of seconds.
-
-    Args:
-        where: The function that received it, for the error.
-        budget: What was given.
-
-    Raises:
-        ValueError: If it is neither None nor a number above 0.
-    """
+    """Check a budget of seconds."""
     if budget is None:
         return
     if isinstance(budget, bool) or not isinstance(budget, int | float) or not budget > 0:
-        msg = f"{where}: budget must be a number of seconds above 0, or None, got {quoted(budget)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: budget must be a number of seconds above 0, or None, got {quoted(budget)}"
+        )
 
 
 def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) -> Found:
     """Search with several processes.
 
     Args:
-        work: What to search.
         jobs: How many processes, at least 2.
-        progress: Called with the number of runs so far and of steps so far.
-
-    Returns:
-        What was found, the same as one process would have found.
-
-    Raises:
-        TypeError: If the scenario cannot be sent to another process.
-        RuntimeError: If a process ends before its work does.
     """
     packed = _packed(work, jobs)
     # Not forked: a fork of a process with threads may hang, and inherits open loops.
@@ -163,11 +136,10 @@ def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) 
             if progress is not None:
                 progress(sum(board[1::3]), sum(board[2::3]))
     except EOFError:
-        msg = (
+        raise RuntimeError(
             f"explore: one of jobs={jobs} processes ended too early; a scenario must not end its "
             'process, and a script must call explore below the line if __name__ == "__main__":'
-        )
-        raise RuntimeError(msg) from None
+        ) from None
     finally:
         for process in working.values():
             process.kill()

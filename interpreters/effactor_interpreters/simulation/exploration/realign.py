@@ -66,7 +66,6 @@ class Watching(Retracing):
     """Follows a script, and records the options of each step.
 
     Args:
-        script: The script.
         lost: How many deviations and faults are not in it, because they had no place.
 
     Attributes:
@@ -116,11 +115,6 @@ class _Guess:
 
 def align(script: Script, run: Callable[[Watching], Run[Any]], *, failed: bool) -> Run[Any]:
     """Run a changed program by a script that was made with an earlier version.
-
-    Args:
-        script: The script.
-        run: Runs the program as a chooser says, and its script.
-        failed: Whether the script is that of a failure.
 
     Returns:
         The run with the least differences; of a failure, the first that fails. If none does, the

@@ -98,14 +98,12 @@ def replay(
     Raises:
         BadToken: If the token cannot be read, or a strict replay gets the token of another
             scenario.
-        TypeError: If *scenario* is neither a program nor a function.
         ValueError: If *mode* is unknown, or *max_steps* is below 1.
     """
     scenario = as_scenario("replay", scenario)
     check_count("replay", "max_steps", max_steps)
     if mode not in {"strict", "guided"}:
-        msg = f'replay: mode must be "strict" or "guided", got {quoted(mode)}'
-        raise ValueError(msg)
+        raise ValueError(f'replay: mode must be "strict" or "guided", got {quoted(mode)}')
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
     again = partial(
         repeat,

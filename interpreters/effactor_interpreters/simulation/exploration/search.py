@@ -75,16 +75,7 @@ class Found:
         injected: Mapping[str, int],
         allowed: Mapping[str, int],
     ) -> None:
-        """Count one run.
-
-        Args:
-            key: What `key_of` says of it.
-            steps: How many events it had.
-            hits: What it hit.
-            unknown: The properties that it left undecided.
-            injected: How many faults happened in it, by their kind.
-            allowed: Number of allowed errors in it that no sender received, by class.
-        """
+        """Count one run."""
         self.runs += 1
         self.steps += steps
         self.again = key in self.seen
@@ -100,12 +91,7 @@ class Found:
             self.allowed[name] = self.allowed.get(name, 0) + count
 
     def has_passed(self, run: Run[Any], failing: Run[Any]) -> bool:
-        """Tell whether the schedule of a run that fails was among those that passed.
-
-        Args:
-            run: The run, shrunk.
-            failing: The run that ended the search, which it comes from.
-        """
+        """Tell whether the schedule of a run that fails was among those that passed."""
         if self.drew or run.recorded.drew:
             return False  # each run tried one outcome of that
         if run.recorded.choices == failing.recorded.choices:
@@ -127,19 +113,10 @@ def search(
     """Run what a strategy proposes, until a run fails or enough have passed.
 
     Args:
-        plan: The strategy.
-        once: Runs the scenario with a chooser and a number to add to the seed.
-        schedules: How many to try.
-        deadline: `perf_counter` after which no other run begins.
-        progress: Called with the number of runs so far and of steps so far.
         wanted: Whether to run the schedule of this number, counted from 1, or to pass over
             it. None runs them all.
-        ran: Called with the number of each schedule that was run, and the run.
         audit: Called with the number of each schedule that passed, the run and its draw; says
             what is wrong with it after all.
-
-    Returns:
-        What was found. `runs` counts what was run here.
     """
     found = Found()
     number = 0
@@ -178,9 +155,6 @@ def search(
 
 def key_of(run: Run[Any]) -> int | None:
     """Hash the schedule of a run, the same in every process.
-
-    Args:
-        run: The run.
 
     Returns:
         The hash; None if the run was given up, because it could show nothing new.

@@ -68,16 +68,7 @@ def _state(path: str, actor: Any) -> Iterator[tuple[str, str]]:
 
 
 def watch(program: Any, token: str, paths: Iterable[str]) -> Watched:
-    """Run a schedule again, and look at the state of actors.
-
-    Args:
-        program: The program or scenario.
-        token: Which schedule.
-        paths: Of the actors.
-
-    Returns:
-        The run, and the states.
-    """
+    """Run a schedule again, and look at the state of actors."""
     recording = decode(token, None)
     chooser = _Looking(recording.script, paths)
     with guarded():

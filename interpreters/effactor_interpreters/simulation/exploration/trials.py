@@ -50,15 +50,7 @@ class Trials:
     share: float = 0.0
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
-        """Run one schedule, within `guarded()`.
-
-        Args:
-            chooser: Decides what happens next.
-            draw: Added to the seed.
-
-        Returns:
-            The run.
-        """
+        """Run one schedule, within `guarded()`."""
         if getattr(chooser, "draws", False):
             chooser = sampled(chooser, self.conditions, f"{self.seed}:{draw}")
         return run_once(
@@ -71,15 +63,7 @@ class Trials:
         )
 
     def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:
-        """Run the schedule that another process has run.
-
-        Args:
-            choices: Its `tape_deviations`.
-            draw: Its draw.
-
-        Returns:
-            The run.
-        """
+        """Run the schedule that another process has run."""
         with guarded():
             return self.once(Following(choices, strict=True), draw)
 
@@ -88,8 +72,6 @@ class Trials:
 
         Args:
             number: The schedule's number, from 1.
-            run: The run.
-            draw: Its draw.
 
         Returns:
             What was different; None if nothing was.
@@ -98,10 +80,6 @@ class Trials:
 
     def difference(self, run: Run[Any], draw: int) -> NonDeterminism | None:
         """Run a schedule a second time.
-
-        Args:
-            run: The run.
-            draw: Its draw.
 
         Returns:
             What was different; None if nothing was.
@@ -131,11 +109,6 @@ class Trials:
         self, failing: Run[Any], draw: int, deadline: float | None = None
     ) -> tuple[Run[Any], int, tuple[int, ...], tuple[tuple[str, ...], str], str]:
         """Shrink a failing run, and find out what the failure depends on.
-
-        Args:
-            failing: The run.
-            draw: Its draw.
-            deadline: `perf_counter` after which to be content with what was found.
 
         Returns:
             The smallest run found that fails in the same way; how many runs it took to find

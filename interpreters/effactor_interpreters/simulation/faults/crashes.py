@@ -29,9 +29,6 @@ _ASKS: Final = 100
 class Crashes:
     """Crashes actors and starts them again; knows which have crashed, and which asks fail by that.
 
-    Args:
-        world: The world.
-
     Attributes:
         crashed: Actors that have crashed and not come back, by path.
         parked: Drivers of crashed actors.

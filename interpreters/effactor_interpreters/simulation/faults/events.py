@@ -72,11 +72,7 @@ def in_words(fault: RecordedFault, about: Event | None = None) -> str:
     """Say what went wrong.
 
     Args:
-        fault: The fault.
         about: The message that it is about, or None.
-
-    Returns:
-        Text such as `fault: payment crashed`.
     """
     return f"fault: {_said(fault, about)}"
 

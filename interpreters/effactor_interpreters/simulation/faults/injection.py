@@ -46,12 +46,7 @@ class FaultInjector:
     """Decides when faults happen.
 
     Args:
-        world: The world.
         faults: What is planned and permitted; None for nothing.
-        script: Faults to repeat.
-        mode: How they are repeated.
-        lossy: Whether any message may be lost, beside the budget.
-        duplicating: Whether any message may come twice, beside the budget.
 
     Attributes:
         state: What is wrong at the moment.
@@ -190,9 +185,6 @@ class FaultInjector:
 
         Args:
             options: What may happen next; not empty.
-
-        Returns:
-            Whether one has happened: then the options have to be listed again.
         """
         self._next = options[0]
         if self._script and self._repeat(options):
@@ -309,9 +301,6 @@ class FaultInjector:
 
         Args:
             options: What may happen next; not empty.
-
-        Returns:
-            The faults, those of actors first.
         """
         if self.over or not self._permitted or (self._left <= 0 and not self._free):
             return []
@@ -466,11 +455,6 @@ class FaultInjector:
     def call(self, kind: Kind, target: str, outcomes: Sequence[str]) -> str | None:
         """Decide what goes wrong with a call.
 
-        Args:
-            kind: `external`, `buggify`, `mailbox_full` or `clock`.
-            target: A name or a path.
-            outcomes: What may.
-
         Returns:
             One of *outcomes*, or what a plan or script says; None if all goes well.
         """
@@ -517,9 +501,6 @@ class FaultInjector:
     def effect(self, cell: Cell) -> Callable[[str], bool]:
         """Count an effect of an actor's program.
 
-        Args:
-            cell: The actor.
-
         Returns:
             A function to call before and after the effect: it crashes the actor if that fault
             happens there, and tells whether it has.
@@ -553,9 +534,6 @@ class FaultInjector:
     def clock_of(self, path: str) -> LocalClock | None:
         """Return the clock of an actor that reads the time or sets a timer now.
 
-        Args:
-            path: Whose.
-
         Returns:
             The clock; None if it has always been right.
         """
@@ -585,11 +563,7 @@ class FaultInjector:
     # ------------------------------------------------------------ the end of the fault phase
 
     def heal_if_planned(self) -> bool:
-        """Heal what `Faults(heal=...)` names, once.
-
-        Returns:
-            Whether that has been done now.
-        """
+        """Heal what `Faults(heal=...)` names, once."""
         if self._heals is None:
             return False
         paths, self._heals = self._heals, None

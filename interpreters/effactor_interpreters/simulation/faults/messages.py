@@ -44,7 +44,6 @@ def lose(world: SimulatedWorld, event: Delivery | Return) -> None:
     An ask ends all the same: with its timeout, or with the error `AskLost` if it has none.
 
     Args:
-        world: The world.
         event: The message; it is taken out.
     """
     world.take_out(event)
@@ -95,13 +94,6 @@ def copy(world: SimulatedWorld, event: Delivery) -> Key:
     """Let a message arrive once more, behind what is on its way from the same sender.
 
     No sender waits for the reply to the copy.
-
-    Args:
-        world: The world.
-        event: The message.
-
-    Returns:
-        Identity of the copy.
     """
     key = (*event.key, "copy")
     if type(event) is Taking:
@@ -134,9 +126,6 @@ def _again(item: Any) -> Any:
 def next_in_line(event: Event) -> Delivery | None:
     """Find the message behind another one, if it may overtake.
 
-    Args:
-        event: A message.
-
     Returns:
         The next of the same sender to the same receiver; None if there is none.
     """
@@ -161,12 +150,7 @@ def _next_in_inbox(event: Taking) -> Taking | None:
 
 
 def overtake(event: Delivery, following: Delivery) -> None:
-    """Let a message change places with the next in line.
-
-    Args:
-        event: The message.
-        following: What `next_in_line` found.
-    """
+    """Let a message change places with the next in line."""
     if type(event) is Taking:
         cell: Any = event.cell
         cell.queue.inbox.swap(event.item, following.item)

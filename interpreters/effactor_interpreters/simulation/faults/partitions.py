@@ -32,16 +32,7 @@ def _drawn(ways: int, seed: str) -> list[int]:
 def splits(
     actors: Sequence[str], messages: Sequence[Event], seed: str
 ) -> Iterator[tuple[str, tuple[Key, ...]]]:
-    """List ways to part actors into two groups. Actors in neither group still reach all.
-
-    Args:
-        actors: Their paths.
-        messages: Those under way: a partition that holds up none of them makes no difference yet.
-        seed: For the ways to draw, where there are too many.
-
-    Yields:
-        The sides, as a fault has them written down, and the messages that have to wait.
-    """
+    """List ways to part actors into two groups. Actors in neither group still reach all."""
     ways = 1 << max(0, len(actors) - 1)  # the last one's side needs no choice
     chosen = list(range(1, ways)) if len(actors) <= FEW else _drawn(ways, seed)
     for way in chosen:

@@ -83,11 +83,6 @@ class FaultState:
     """
 
     def __init__(self, *, in_order: bool = True) -> None:
-        """Begin with nothing.
-
-        Args:
-            in_order: Whether what is behind a message of the same sender waits with it.
-        """
         self._in_order = in_order
         self.paused: dict[str, None] = {}
         self.slow: dict[str, None] = {}
@@ -97,14 +92,7 @@ class FaultState:
         self.forgetful: dict[str, None] = {}
 
     def sift(self, ready: list[Event]) -> tuple[list[Event], list[Event]]:
-        """Leave out what cannot happen now.
-
-        Args:
-            ready: What could happen if nothing were wrong.
-
-        Returns:
-            What can happen, and what can but comes last, after timers too.
-        """
+        """Leave out what cannot happen now."""
         if self.paused or self.cuts or self.held:
             ready = [event for event in ready if not self.keeps_back(event)]
         if not self.slow:

@@ -30,7 +30,6 @@ class Swarm:
     """Chooses faults at random, and leaves the rest to another chooser.
 
     Args:
-        chooser: Decides between events.
         seed: Any text; equal texts give equal choices on every platform.
         kinds: The kinds of faults that may happen; at least one.
     """
@@ -66,9 +65,6 @@ class Swarm:
 
     def fault(self, faults: Sequence[FaultEvent]) -> int | None:
         """Draw one of *faults*, or none, as is most likely.
-
-        Args:
-            faults: At least one.
 
         Returns:
             An index, or None.

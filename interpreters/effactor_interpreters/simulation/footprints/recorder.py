@@ -332,9 +332,6 @@ class Footprints:
 
         That is a step by itself, at once after the step in which the last program ended. It does
         not depend on the order in which they ended.
-
-        Args:
-            runs: Paths of the programs' runs.
         """
         if not runs:
             return
@@ -417,7 +414,6 @@ class Footprints:
         """Learn which actors a property is about that is looked at after each step.
 
         Args:
-            name: The property.
             reads: Paths of the actors; empty if they were not said.
         """
         self._judges_by_part = bool(reads)

@@ -26,12 +26,7 @@ _CONTAINERS: Final = (list, dict, set, bytearray, deque)
 
 
 def track(world: SimulatedWorld, patches: Patches) -> None:
-    """Note each use of asyncio's futures, locks, events, conditions, semaphores and queues.
-
-    Args:
-        world: The world, whose footprints learn of it.
-        patches: Remembers what was there.
-    """
+    """Note each use of asyncio's futures, locks, events, conditions, semaphores and queues."""
     world.loop().future_type = _Future
     for kind in _TRACKED:
         patches.put(kind, "__init__", _naming(kind.__init__))
@@ -63,14 +58,7 @@ class _Future(SimulatedFuture):
 
 
 def untracked(actor: Any) -> Iterator[Any]:
-    """Find the objects that an actor has, can change, and might share.
-
-    Args:
-        actor: The actor object.
-
-    Yields:
-        Values of its attributes that are neither tracked nor of the standard library or effactor.
-    """
+    """Find the objects that an actor has, can change, and might share."""
     for value in cast("dict[str, Any]", vars(actor)).values():
         kind: Any = value.__class__
         if kind in _CONTAINERS or (

@@ -25,7 +25,6 @@ class TrackedCells(dict[str, Any]):
     """The actors of a system by path; tells who looks for a name, takes one or frees it."""
 
     def __init__(self, footprints: Footprints) -> None:
-        """Begin empty."""
         super().__init__()
         self._footprints = footprints
 
@@ -74,7 +73,6 @@ class TrackedRoutes(dict[Any, Any]):
     """Who receives what is published to a topic; tells who publishes, and who subscribes."""
 
     def __init__(self, footprints: Footprints) -> None:
-        """Begin empty."""
         super().__init__()
         self._footprints = footprints
 
@@ -92,12 +90,7 @@ class TrackedRoutes(dict[Any, Any]):
 
 
 class TrackedDeadLetters(deque[Any]):
-    """The dead letters of a system; tells who adds one, and who looks at them.
-
-    Args:
-        footprints: Who is told.
-        earlier: Those that there are already, in the runtime's own container.
-    """
+    """The dead letters of a system; tells who adds one, and who looks at them."""
 
     def __init__(self, footprints: Footprints, earlier: deque[Any]) -> None:
         super().__init__(earlier, earlier.maxlen)

@@ -54,10 +54,6 @@ class _Conflict(NamedTuple):
 def conflict_of(failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]) -> str:
     """Say which conflict has made a run fail.
 
-    Args:
-        failing: The run.
-        rerun: Runs the scenario once more, as a chooser decides.
-
     Returns:
         A sentence such as `both read rows['balance'] before either wrote it: transfer#1 at
         bank.py:12, transfer#2 at bank.py:12`; empty if there is none, or the cause is not clear.
@@ -117,13 +113,7 @@ class _Leaving:
 
 
 def _conflicts(used: Sequence[Access], used_by: str, raisers: set[int]) -> Iterator[_Conflict]:
-    """Find where a call writes a place that another has changed since the call read it.
-
-    Args:
-        used: The accesses to one place.
-        used_by: A line where it is enough to read it.
-        raisers: Numbers of the calls that the error has passed.
-    """
+    """Find where a call writes a place that another has changed since the call read it."""
     written = [index for index, access in enumerate(used) if access.place.writes]
     for last, access in enumerate(used):
         text, writes = access.place[2:]
@@ -162,11 +152,7 @@ def _conflicts(used: Sequence[Access], used_by: str, raisers: set[int]) -> Itera
 
 
 def _read_before(used: Sequence[Access], last: int) -> tuple[int, Call, Call] | None:
-    """Find where the call that makes an access has read the place, and not written it since.
-
-    Returns:
-        The index of that, and the innermost call that both are a part of, as it was at each.
-    """
+    """Find where the call that makes an access has read the place, and not written it since."""
     now = {call.number: call for call in used[last].calls}
     for index in range(last - 1, -1, -1):
         access, following = used[index], used[index + 1]

@@ -29,13 +29,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     """Draw the messages of a trace; of a long one those near its marks and near its end.
 
     Args:
-        trace: The trace.
-        marks: Remarks by number of the record. These records are drawn, whatever their kind.
-        outcome: What the last line says.
         room: Most characters of a line; a remark may go beyond 100.
-
-    Returns:
-        The lines.
     """
     events = [record for record in trace if record.kind in SHOWN or record.step in marks]
     folded = fold(events, marks)

@@ -106,14 +106,7 @@ def _story(failure: Failure, width: int | None) -> list[str]:
 
 
 def mermaid_of(failure: Failure) -> str:
-    """Draw the events on which a failure depends.
-
-    Args:
-        failure: The failure.
-
-    Returns:
-        The source of a Mermaid sequence diagram.
-    """
+    """Draw the events on which a failure depends."""
     failure = with_clients(failure)
     marks = _marks(failure)
     folded = fold(_drawn(failure), marks)
@@ -122,15 +115,7 @@ def mermaid_of(failure: Failure) -> str:
 
 
 def page_of(failure: Failure, watch: Callable[[str, Collection[str]], Watched]) -> str:
-    """Explain a failure on a page.
-
-    Args:
-        failure: The failure.
-        watch: Runs the schedule of a token again, and looks at the actors of some paths.
-
-    Returns:
-        HTML.
-    """
+    """Explain a failure on a page."""
     paths = {path for record in _drawn(failure) for path in (record.source, record.target)}
     run, states = watch(failure.token, paths)
     is_same = type(run.error) is type(failure.error)

@@ -72,15 +72,7 @@ class Folded:
 
 
 def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
-    """Fold rounds that are equal but for their times; in a long trace also those that are alike.
-
-    Args:
-        records: The records, in order.
-        marked: Numbers of records that are drawn in any case.
-
-    Returns:
-        What is left to draw.
-    """
+    """Fold rounds that are equal but for their times; in a long trace also those that are alike."""
     looks = [
         r.step if r.step in marked else (r.kind, r.source, r.target, brief(r.subject))
         for r in records

@@ -89,16 +89,7 @@ def page(
     """Write the page.
 
     Args:
-        about: Where it was found, in one line.
-        finding: What was found.
-        cause: Why it came about, in a sentence.
-        runs: The failing run, and the nearest that passes if one is known.
         paths: Actors and programs that have a part in it; other steps are left out.
-        replay: What to enter to see it again.
-        details: Further texts, by title.
-
-    Returns:
-        HTML.
     """
     rows = [list(_rows(run, paths)) for run in runs]
     pairs = zip(rows[0], rows[-1], strict=False)

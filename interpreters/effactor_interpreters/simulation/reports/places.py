@@ -59,14 +59,7 @@ class Place(NamedTuple):
 
 @cache
 def instructions(code: CodeType) -> dict[int, tuple[ast.expr, str]]:
-    """Find the instructions of a function that use places.
-
-    Args:
-        code: The function's.
-
-    Returns:
-        By offset: the expression and the operation.
-    """
+    """Find the instructions of a function that use places."""
     nodes = _expressions(_source(code.co_filename))
     found: dict[int, tuple[ast.expr, str]] = {}
     for each in dis.get_instructions(code):
@@ -125,15 +118,6 @@ def _tested(source: str) -> frozenset[int]:
 
 def places(frame: FrameType, node: ast.expr, operation: str, scopes: Scopes) -> Iterator[Place]:
     """List the places that an instruction is about to use.
-
-    Args:
-        frame: The frame that runs it.
-        node: Its expression.
-        operation: Its name.
-        scopes: Whose the variables of closures are.
-
-    Yields:
-        Each place.
 
     Raises:
         LookupError: If what the expression means cannot be found out without running it.

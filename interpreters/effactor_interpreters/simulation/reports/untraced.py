@@ -50,10 +50,8 @@ def with_untraced(
     """Add dead letters and waits to the records of a diagram.
 
     Args:
-        drawn: Records of the trace.
         dead_letters: The dead letters; each has the number of the latest record before it.
         late: Messages that a timer has beaten; each has the number of the timer's record.
-        error: The finding.
 
     Returns:
         The records, with the added ones in their places: these have numbers below 0.
@@ -96,9 +94,6 @@ def _circle(error: Deadlock, at: float, added: int) -> Iterator[TraceRecord]:
 
 def with_clients(failure: Failure) -> Failure:
     """Name the tasks and programs of a failure as people know them.
-
-    Args:
-        failure: The failure.
 
     Returns:
         The same failure for people to read; its paths are not those of a replay.

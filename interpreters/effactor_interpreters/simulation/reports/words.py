@@ -25,10 +25,6 @@ EARLIER: Final = ": the timer fired before other work finished"
 def in_words(_step: int, event: Event, default: Event) -> str:
     """Say how one choice differed from the default order.
 
-    Args:
-        event: What happened.
-        default: What would have happened in the default order.
-
     Returns:
         Text such as `inventory received Look('tea') from checkout#2 before
         Take('tea') from checkout#1`.
@@ -44,15 +40,7 @@ def in_words(_step: int, event: Event, default: Event) -> str:
 
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
-    """Say that one event happens before another one.
-
-    Args:
-        record: The earlier event.
-        other: The later event, or one that may not happen at all.
-
-    Returns:
-        Text such as `checkout#1 receives the reply 1 from inventory before checkout#2 begins`.
-    """
+    """Say that one event happens before another one."""
     if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
         return f"{_happening(record)}, not {brief(other.subject)}"
     return f"{_happening(record)} before {_happening(other)}"
@@ -83,9 +71,6 @@ def _happening(record: TraceRecord) -> str:
 
 def place(error: BaseException) -> str:
     """Say in which line of the user's code an exception was raised.
-
-    Args:
-        error: The exception.
 
     Returns:
         File, line and its text; empty if no line of the user's had a part in it.

@@ -31,24 +31,13 @@ def latest_world() -> SimulatedWorld | None:
 
 
 def enter(world: SimulatedWorld) -> int:
-    """Make a world the current one.
-
-    Args:
-        world: The world.
-
-    Returns:
-        What `leave` needs.
-    """
+    """Make a world the current one."""
     _active.append(world)
     outer, _owner[0] = _owner[0], threading.get_ident()
     return outer
 
 
 def leave(outer: int) -> None:
-    """Make the world before it the current one again.
-
-    Args:
-        outer: What `enter` returned.
-    """
+    """Make the world before it the current one again."""
     _owner[0] = outer
     _active.pop()

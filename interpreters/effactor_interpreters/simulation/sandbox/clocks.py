@@ -47,11 +47,7 @@ _CLOCKS: Final[tuple[tuple[str, Callable[[SimulatedWorld], Any]], ...]] = (
 
 
 def install(patches: Patches) -> None:
-    """Put all clocks on virtual time, where a simulation runs.
-
-    Args:
-        patches: Remembers what was there.
-    """
+    """Put all clocks on virtual time, where a simulation runs."""
     for name, virtual in _CLOCKS:
         if hasattr(time, name):
             patches.put(time, name, _virtual(getattr(time, name), virtual))

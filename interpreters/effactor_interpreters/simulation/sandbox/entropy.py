@@ -38,11 +38,7 @@ _LATEST: Final = tuple(
 
 
 def install(patches: Patches) -> None:
-    """Draw from the seed, where a simulation runs.
-
-    Args:
-        patches: Remembers what was there.
-    """
+    """Draw from the seed, where a simulation runs."""
     urandom = _bytes(os.urandom)
     patches.put(os, "urandom", urandom)
     patches.put(random, "_urandom", urandom)
@@ -67,11 +63,7 @@ def _as_completed(real: Any) -> Any:
 
 
 def seed_module(seed: int) -> None:
-    """Let the functions of the module `random` draw from the seed of a run.
-
-    Args:
-        seed: The seed.
-    """
+    """Let the functions of the module `random` draw from the seed of a run."""
     # What `random.seed` does with a text, without the calls on the way.
     text = f"{seed}:module".encode()
     _seed_generator(_generator, int.from_bytes(text + sha512(text).digest(), "big"))
@@ -83,9 +75,6 @@ def module_was_drawn(seed: int) -> bool:
 
     To compare the next number takes less time than `getstate`. It is used up by that, so this
     is for the end of a run.
-
-    Args:
-        seed: The seed of the run.
     """
     number: int = _generator.getrandbits(64)
     return number != _first_number(seed)

@@ -64,14 +64,7 @@ _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PT
 
 
 def is_machinery(file: str) -> bool:
-    """Tell whether a source file is the standard library's or effactor's own.
-
-    Args:
-        file: A file name, as frames have it.
-
-    Returns:
-        False for the user's code, and for what the user has installed.
-    """
+    """Tell whether a source file is the standard library's or effactor's own."""
     if file.startswith(OWN_FOLDERS):
         return True
     return file.startswith((_STDLIB, "<frozen")) and "site-packages" not in file
@@ -111,14 +104,7 @@ def call_site() -> str:
 
 
 def line_of(frame: FrameType) -> str:
-    """Name the line that a frame is in.
-
-    Args:
-        frame: The frame.
-
-    Returns:
-        File and line, such as `shop.py:41`.
-    """
+    """Name the line that a frame is in."""
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119
 
 
@@ -128,11 +114,7 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
     The note makes the run fail even if the handler swallows the exception.
 
     Args:
-        call: What was called.
         advice: What to do instead; empty for the usual.
-
-    Returns:
-        The error to raise.
     """
     world = latest_world()
     if not advice and world is not None and world.acting() == SCENARIO:
@@ -144,14 +126,7 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
 
 
 def stuck(awaited: str) -> Deadlock:
-    """Make the error for a call that would block the simulation for ever, and note it likewise.
-
-    Args:
-        awaited: What it waits for, such as "for a lock".
-
-    Returns:
-        The error to raise.
-    """
+    """Make the error for a call that would block the simulation for ever, and note it likewise."""
     world = latest_world()
     who = "somebody" if world is None else world.sender()
     error = Deadlock((f"{who} waits at {call_site()} {awaited}",), cycle=False)
@@ -168,9 +143,6 @@ class Inside:
     that takes longer than several steps.
 
     A class, because each of thousands of runs enters one: `contextmanager` takes longer.
-
-    Args:
-        world: The world of one run.
     """
 
     __slots__ = ("_around", "_hooks", "_loop", "_owner", "_task", "_world")

@@ -154,9 +154,6 @@ def _number(future: Any) -> int:
 class SimulatedLoop(asyncio.AbstractEventLoop):
     """The event loop that handlers see in the simulator.
 
-    Args:
-        world: The world, whose clock and timers it uses.
-
     Attributes:
         ready: Callbacks that run within this step, in order.
         future_type: What it makes futures of.
@@ -186,11 +183,7 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         return bool(self.ready or self._in_turn)
 
     def run_ready(self) -> None:
-        """Run callbacks in order until only tasks and handlers are ready.
-
-        Raises:
-            Livelock: If there is no end to them.
-        """
+        """Run callbacks in order until only tasks and handlers are ready."""
         ready, in_turn = self.ready, self._in_turn
         footprints = self._world.footprints
         left = _CALLBACKS_PER_STEP

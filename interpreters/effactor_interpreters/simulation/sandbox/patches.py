@@ -27,13 +27,7 @@ class Patches:
         self._classes: dict[int, tuple[Any, Any]] = {}
 
     def put(self, owner: Any, name: str, value: Any) -> None:
-        """Replace an attribute.
-
-        Args:
-            owner: A module or class.
-            name: The attribute, which need not exist.
-            value: What to put there.
-        """
+        """Replace an attribute."""
         real = getattr(owner, name, None)
         self._saved.append((owner, name, real, name in vars(owner)))
         setattr(owner, name, value)
@@ -41,20 +35,11 @@ class Patches:
             self._functions[id(real)] = (real, value)
 
     def put_for_users(self, real: Any, value: Any) -> None:
-        """Replace a value in the user's own modules alone, wherever it is a global.
-
-        Args:
-            real: The value: a class or module of the standard library.
-            value: What to put there.
-        """
+        """Replace a value in the user's own modules alone, wherever it is a global."""
         self._classes[id(real)] = (real, value)
 
     def put_names(self, is_machinery: Callable[[str], bool]) -> None:
-        """Replace the names that modules have for what was replaced.
-
-        Args:
-            is_machinery: Tells by a file's name whether a module is to be left alone.
-        """
+        """Replace the names that modules have for what was replaced."""
         known = {**self._functions, **self._classes}
         for module, names in _holders(known, is_machinery):
             space = vars(module)

@@ -19,9 +19,6 @@ _DEEP: Final = 1000
 def in_traceback(error: BaseException) -> str:
     """Name the functions of a recursion that Python has ended.
 
-    Args:
-        error: What was raised.
-
     Returns:
         Text such as `endless recursion: walk calls itself`; empty for another error.
     """

@@ -22,14 +22,7 @@ _ANY_NUMBER = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD}
 
 
 def scenario_name(scenario: Any) -> str:
-    """Name what is simulated; tokens remember a hash of it.
-
-    Args:
-        scenario: A program or a function.
-
-    Returns:
-        The name of the program, or of the function without its module.
-    """
+    """Name what is simulated; tokens remember a hash of it."""
     if isinstance(scenario, Program):
         return name_of(scenario)
     if isinstance(scenario, partial | _Called):
@@ -50,18 +43,7 @@ class _Called:
 
 
 def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simulation], Any]:
-    """Check what is to be simulated.
-
-    Args:
-        where: The function that received it, for the error.
-        scenario: A program, or a function with an argument `sim` or none.
-
-    Returns:
-        The program, or a function of the simulation.
-
-    Raises:
-        TypeError: If it is something else, or has other arguments without a default.
-    """
+    """Check what is to be simulated."""
     if isinstance(scenario, Program):
         return scenario  # pyright: ignore[reportUnknownVariableType]
     if not callable(scenario):
@@ -74,15 +56,15 @@ def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simu
             msg += "; pass the function without calling it"
         raise TypeError(msg)
     if inspect.isgeneratorfunction(scenario) or inspect.isasyncgenfunction(scenario):
-        msg = (
+        raise TypeError(
             f"{where}: {scenario_name(scenario)} must not be a generator function; use `def` or "
             "`async def` without yield"
         )
-        raise TypeError(msg)
     if getattr(scenario, "__effactor_program__", None) is not None:
         name = scenario_name(scenario)
-        msg = f"{where}: {name} is a function that returns a program; call it, as in {name}(...)"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {name} is a function that returns a program; call it, as in {name}(...)"
+        )
     needed = [
         parameter.name
         for parameter in inspect.signature(scenario).parameters.values()
@@ -93,99 +75,55 @@ def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simu
     others = [name for name in needed if name.strip("_") not in {"", "sim"}]
     if others:
         name = scenario_name(scenario)
-        msg = (
+        raise TypeError(
             f"{where}: {name} must have no arguments besides `sim`, got {others[0]!r}; set its "
             f"value, as in functools.partial({name}, {others[0]}=...)"
         )
-        raise TypeError(msg)
     return _Called(scenario, needed)
 
 
 def check_time(where: str, time: object) -> None:
-    """Refuse a time mode that does not exist.
-
-    Args:
-        where: The function that received it, for the error.
-        time: What was given.
-
-    Raises:
-        ValueError: If it is none of `"bounded"`, `"async"` and `"latency"`.
-    """
+    """Refuse a time mode that does not exist."""
     if time not in get_args(TimeMode):
-        msg = f'{where}: time must be "bounded", "async" or "latency", got {quoted(time)}'
-        raise ValueError(msg)
+        raise ValueError(
+            f'{where}: time must be "bounded", "async" or "latency", got {quoted(time)}'
+        )
 
 
 def check_count(where: str, argument: str, count: object) -> None:
-    """Check a number of steps, schedules and the like.
-
-    Args:
-        where: The function that received it, for the error.
-        argument: What its argument is called.
-        count: What was given.
-
-    Raises:
-        ValueError: If it is no integer of at least 1.
-    """
+    """Check a number of steps, schedules and the like."""
     if isinstance(count, bool) or not isinstance(count, int) or count < 1:
-        msg = f"{where}: {argument} must be an integer >= 1, got {quoted(count)}"
-        raise ValueError(msg)
+        raise ValueError(f"{where}: {argument} must be an integer >= 1, got {quoted(count)}")
 
 
 def check_seed(where: str, seed: object) -> None:
-    """Check a seed.
-
-    Args:
-        where: The function that received it, for the error.
-        seed: What was given.
-
-    Raises:
-        ValueError: If it is no integer, or out of bounds.
-    """
+    """Check a seed."""
     if isinstance(seed, bool) or not isinstance(seed, int) or not 0 <= seed <= 1 << SEED_BITS:
-        msg = f"{where}: seed must be an integer from 0 to 2**{SEED_BITS}, got {quoted(seed)}"
-        raise ValueError(msg)
+        raise ValueError(
+            f"{where}: seed must be an integer from 0 to 2**{SEED_BITS}, got {quoted(seed)}"
+        )
 
 
 def paths(where: str, refs: Any, argument: str = "reads") -> tuple[str, ...]:
-    """Return the paths of refs.
-
-    Args:
-        where: The function that received them, for the error.
-        refs: Refs of actors.
-        argument: What its argument is called.
-
-    Returns:
-        The paths.
-
-    Raises:
-        TypeError: If one is no ref.
-    """
+    """Return the paths of refs."""
     if isinstance(refs, ActorRef) or not hasattr(refs, "__iter__"):
         refs = (refs,)
     found: list[str] = []
     for ref in refs:
         if not isinstance(ref, ActorRef):
-            msg = f"{where}: {argument} must be refs of actors, as in (account,), got {quoted(ref)}"
-            raise TypeError(msg)
+            raise TypeError(
+                f"{where}: {argument} must be refs of actors, as in (account,), got {quoted(ref)}"
+            )
         found.append(ref.path)
     return tuple(found)
 
 
 def a_predicate(where: str, argument: str, predicate: object) -> None:
-    """Check the function of a property.
-
-    Args:
-        where: The function that received it, for the error.
-        argument: What its argument is called.
-        predicate: What was given.
-
-    Raises:
-        TypeError: If it is no function, or needs arguments.
-    """
+    """Check the function of a property."""
     if not callable(predicate) or _needs_arguments(predicate):
-        msg = f"{where}: {argument} must be a function without arguments, got {quoted(predicate)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: {argument} must be a function without arguments, got {quoted(predicate)}"
+        )
 
 
 def _needs_arguments(function: object) -> bool:
@@ -196,15 +134,8 @@ def _needs_arguments(function: object) -> bool:
 
 
 def a_name(where: str, name: object) -> None:
-    """Check the name of something that reports mention.
-
-    Args:
-        where: The function that received it, for the error.
-        name: What was given.
-
-    Raises:
-        TypeError: If it is no text, or empty.
-    """
+    """Check the name of something that reports mention."""
     if not isinstance(name, str) or not name:
-        msg = f"{where}: name must be a string, such as 'the retry came first', got {quoted(name)}"
-        raise TypeError(msg)
+        raise TypeError(
+            f"{where}: name must be a string, such as 'the retry came first', got {quoted(name)}"
+        )

@@ -17,7 +17,6 @@ class RecordedHistory(History):
     """Records operations, and notes a write in the footprints: the check depends on their order."""
 
     def __init__(self, world: SimulatedWorld) -> None:
-        """Begin empty."""
         super().__init__(clock=world.clock)
         self._world = world
 

@@ -48,7 +48,6 @@ class Oracles:
     _world: SimulatedWorld
 
     def __init__(self) -> None:
-        """Start without checks."""
         self._watched: list[Property] = []  # after each step
         self._finally: list[Property] = []  # at the end
         self._histories: list[tuple[str, Callable[[], Any]]] = []
@@ -143,7 +142,6 @@ class Oracles:
 
         Raises:
             Violation: Always. The run also fails if a handler catches this error.
-            TypeError: If *name* is not a string.
         """
         a_name("sim.unreachable", name)
         violation = Violation("unreachable", name, self._world.steps)
@@ -213,17 +211,13 @@ class Oracles:
             errors: Classes of exceptions; subclasses are included. `Unhandled` allows messages
                 without a handler that were sent with `tell`. `MessageChanged` allows messages that
                 were changed after they were sent.
-
-        Raises:
-            TypeError: If there is no class, or an argument is not a class of exceptions.
         """
         for each in errors or (None,):
             if not (isinstance(each, type) and issubclass(each, BaseException)):  # pyright: ignore[reportUnnecessaryIsInstance]
-                msg = (
+                raise TypeError(
                     "sim.allow takes classes of exceptions, as in sim.allow(ValueError), got "
                     f"{quoted(each)}"
                 )
-                raise TypeError(msg)
         self._world.unheard.permitted += errors
 
     # ------------------------------------------------------------ histories
@@ -274,9 +268,6 @@ class Oracles:
         Args:
             condition: The case has happened if this value is true.
             name: The name of the case in reports.
-
-        Raises:
-            TypeError: If *name* is not a string.
         """
         a_name("sim.sometimes", name)
         self.hits[name] = self.hits.get(name, 0) + bool(condition)
@@ -289,9 +280,6 @@ class Oracles:
 
         Returns:
             A function to call at this place.
-
-        Raises:
-            TypeError: If *name* is not a string.
         """
         a_name("sim.reachable", name)
         self.hits.setdefault(name, 0)
@@ -325,21 +313,13 @@ class Oracles:
             self._judged = None
 
     def _check_reads(self, path: str) -> None:
-        """Refuse a property that looks at an actor which its `reads=` leaves out.
-
-        Args:
-            path: Path of the actor.
-
-        Raises:
-            ValueError: If it does: `dpor` would leave out orders that matter to it.
-        """
+        """Refuse a property that looks at an actor which its `reads=` leaves out."""
         judged = self._judged
         if judged is not None and judged.reads and path not in judged.reads:
-            msg = (
+            raise ValueError(
                 f"reads= of the property {judged.name!r} contains {', '.join(judged.reads)}, but "
                 f"the property also reads {path}; add this ref to reads=, or leave out reads="
             )
-            raise ValueError(msg)
 
     def _is_met(self) -> bool:
         """Tell whether the properties of the end hold by now; histories are judged only once."""

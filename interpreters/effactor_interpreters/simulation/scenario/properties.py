@@ -19,14 +19,7 @@ _SHOWN: Final = 8
 
 
 def name_of(predicate: Any) -> str:
-    """Name a property by its function.
-
-    Args:
-        predicate: The function.
-
-    Returns:
-        Its name, or where a lambda stands.
-    """
+    """Name a property by its function."""
     code = getattr(predicate, "__code__", None)
     name = getattr(predicate, "__name__", None) or quoted(predicate)
     if name == "<lambda>" and code is not None:
@@ -43,7 +36,6 @@ class Property:
     """
 
     def __init__(self, name: str, reads: tuple[str, ...]) -> None:
-        """Make a property."""
         self.name: str = name
         self.reads: tuple[str, ...] = reads
 

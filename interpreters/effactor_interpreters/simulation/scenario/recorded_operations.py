@@ -160,9 +160,6 @@ def operations_of(world: SimulatedWorld) -> dict[type[Any], Any]:
 
     Args:
         world: The world; it knows already which faults may happen.
-
-    Returns:
-        Functions that put what they do into the trace.
     """
     if not world.crashes_within_steps:
         return _RECORDED  # the same for all: a run need not make them anew

@@ -234,17 +234,7 @@ def run_once(
     """Run a scenario once, within `guarded()`.
 
     Args:
-        scenario: A program or a function of the simulation.
-        chooser: Decides what happens next.
-        seed: Seed of the program's randomness.
-        time: When timers may fire.
-        max_steps: Steps after which it is a livelock.
-        conditions: The network, and what may go wrong.
         script: Faults to repeat; the chooser repeats its deviations.
-        mode: How they are repeated.
-
-    Returns:
-        The run.
     """
     # In a copy, so that what a run does to context variables ends with it.
     return copy_context().run(
@@ -292,16 +282,7 @@ def _run_once(
 
 
 def sampled(chooser: Chooser, conditions: Conditions, seed: str) -> Chooser:
-    """Draw faults as well, for a chooser that draws the schedule.
-
-    Args:
-        chooser: One that draws.
-        conditions: What may go wrong.
-        seed: Any text.
-
-    Returns:
-        The chooser itself if nothing may.
-    """
+    """Draw faults as well, for a chooser that draws the schedule."""
     kinds = () if conditions is CALM else conditions.chosen
     return Swarm(chooser, f"{seed}:faults", kinds) if kinds else chooser
 
@@ -320,17 +301,7 @@ def repeat(
     """Run a scenario as a script says, within `guarded()`.
 
     Args:
-        scenario: A program or a function of the simulation.
-        script: Deviations and faults.
-        mode: How they are repeated.
-        seed: Seed of the program's randomness.
-        time: When timers may fire.
-        max_steps: Steps after which it is a livelock.
-        conditions: The network, and what happens in any case.
         chooser: Follows the deviations; None for one that does no more than that.
-
-    Returns:
-        The run, which knows what did not fit.
     """
     chooser = chooser or Retracing(script, mode)
     run: Run[Any] = run_once(
@@ -436,7 +407,6 @@ def simulate(
         The run. `Run.error` is the exception of the scenario; it is not raised here.
 
     Raises:
-        TypeError: If *scenario* is neither a program nor a function, or *faults* is not a `Faults`.
         ValueError: If *seed* is negative, *max_steps* is below 1, or *time* or *delivery* is
             unknown.
     """

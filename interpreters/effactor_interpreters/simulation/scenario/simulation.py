@@ -94,14 +94,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         return sorted({*dir(type(self)), *(name for name in vars(self) if name[0] != "_")})
 
     def _perform(self, scenario: Program[Any, Any] | Callable[[Simulation], Any]) -> Any:
-        """Run a whole scenario, let everything settle, and check its properties.
-
-        Args:
-            scenario: A program, or a function of this simulation.
-
-        Returns:
-            What it returned.
-        """
+        """Run a whole scenario, let everything settle, and check its properties."""
         value: Any
         value = self.run(scenario) if isinstance(scenario, Program) else scenario(self)  # pyright: ignore[reportUnknownArgumentType]
         if inspect.iscoroutine(value):
@@ -266,8 +259,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         for run in runs:
             outcome = run.fiber.outcome
             if outcome is None or type(outcome) is Interrupted:
-                msg = f"{run.full_path} was interrupted"
-                raise RuntimeError(msg)
+                raise RuntimeError(f"{run.full_path} was interrupted")
             answers.append(answer_of(outcome))
         return answers
 
@@ -412,16 +404,12 @@ class Simulation(Oracles, metaclass=_SimulationType):
             function: The function to replace.
             value_or_function: The value that calls return. It can also be a function that is called
                 instead, with the same arguments, or an exception to raise.
-
-        Raises:
-            TypeError: If *function* is not a function.
         """
         if not callable(function):
-            msg = (
+            raise TypeError(
                 "sim.answer: function must be the function that programs call with free_call, got "
                 f"{quoted(function)}"
             )
-            raise TypeError(msg)
         self._world.answers[function] = value_or_function
 
     def crash(self, ref: ActorRef[Any]) -> None:
@@ -451,11 +439,10 @@ class Simulation(Oracles, metaclass=_SimulationType):
         cell = self._cell("restart", ref)
         crashed = self._world.crashes.crashed.get(ref.path) is cell
         if not can_revive(cell) or (cell.state == STOPPED and not crashed):
-            msg = (
+            raise ValueError(
                 f"sim.restart: {cell.full_path} cannot restart, because it has stopped, or is a "
                 "worker of a pool, a virtual actor or an ephemeral child"
             )
-            raise ValueError(msg)
         self._faults.forgetful[ref.path] = None
         self._world.injector_made.count("restart")
         self._world.crashes.restart(cell)
@@ -492,7 +479,6 @@ class Simulation(Oracles, metaclass=_SimulationType):
 
         Raises:
             ValueError: If there are fewer than two groups, or an actor is in two groups.
-            TypeError: If a group is not a list of actors.
         """
         detail = sides_of("sim.partition", sides, one_way=one_way)
         cuts = self._faults.cuts
@@ -535,11 +521,11 @@ class Simulation(Oracles, metaclass=_SimulationType):
 
         Raises:
             ValueError: If there is no ref.
-            TypeError: If an argument is not a ref.
         """
         if not refs:
-            msg = "sim.heal_core: refs must name at least one actor, as in heal_core(a, b)"
-            raise ValueError(msg)
+            raise ValueError(
+                "sim.heal_core: refs must name at least one actor, as in heal_core(a, b)"
+            )
         for ref in refs:
             a_ref("sim.heal_core", ref)
         self._world.crashes.heal_core([ref.path for ref in refs])

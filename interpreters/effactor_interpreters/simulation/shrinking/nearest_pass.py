@@ -35,10 +35,8 @@ def contrast(
     """Say in words what would have to be different for the run to pass.
 
     Args:
-        failing: A failing run, shrunk.
         rerun: Runs the scenario with given deviations, index by position; and with the faults of a
             script, if the failing run repeats one.
-        deadline: `perf_counter` after which no other run begins.
 
     Returns:
         Lines on the nearest passing run, and its token: it has one deviation or fault less; or one

@@ -22,9 +22,6 @@ if TYPE_CHECKING:
 class Noting:
     """Chooses as another chooser does, and records what happens.
 
-    Args:
-        chooser: The other one.
-
     Attributes:
         events: What happened, in order.
     """
@@ -46,7 +43,6 @@ class Reordering:
     """Chooses the default, as long as each actor receives the same events as in an earlier run.
 
     Args:
-        events: All that happened in the earlier run, in order.
         removing: What to choose where the default would come too early for its receiver: True for
             the event that has to happen before it, False for the first option that does not come
             too early. Neither is always better.

@@ -38,10 +38,6 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
 
     Args:
         one: An error, or None.
-        other: Another.
-
-    Returns:
-        True if both are of one class, and of one property.
     """
     if type(one) is not type(other):
         return False
@@ -59,19 +55,7 @@ def shrink(
     budget: int = RERUNS,
     deadline: float | None = None,
 ) -> tuple[Run[Any], int]:
-    """Find a smaller run that fails in the same way.
-
-    Args:
-        failing: A run that failed.
-        repeat: Runs the scenario as a script says.
-        run: Runs it as a chooser says, to whom faults are offered too.
-        steer: Runs it as a chooser says, with the faults of a script and no others.
-        budget: Runs it may take.
-        deadline: `perf_counter` after which no other run begins.
-
-    Returns:
-        The smallest failing run found, and how many runs that took.
-    """
+    """Find a smaller run that fails in the same way."""
     shrinking = _Shrinking(failing, repeat, run, steer, budget, deadline)
     if not shrinking.attempt(Script()):
         shrinking.take_out_faults()

@@ -78,11 +78,6 @@ def relevant(
 ) -> tuple[int, ...]:
     """Find the records that a failure depends on.
 
-    Args:
-        failing: The failing run.
-        scenario: What was run.
-        rerun: Runs a scenario with a chooser, as the failing run was.
-
     Returns:
         Their numbers; those of all records if the failure does not come again, or has no
         end that could depend on anything.

@@ -46,16 +46,7 @@ def strategy_of(where: str, name: Any, seed: int, *, reduces: bool = True) -> St
     """Make a strategy.
 
     Args:
-        where: The function that received the name, for the error.
         name: One of `STRATEGIES`; `pct` and `deviations` may say their depth, as in `"pct(2)"`.
-        seed: Its seed.
-        reduces: Whether partial-order reduction is sound: it knows nothing of faults.
-
-    Returns:
-        The strategy.
-
-    Raises:
-        ValueError: If there is none of that name.
     """
     if isinstance(name, str):
         if name == "portfolio":
@@ -66,8 +57,7 @@ def strategy_of(where: str, name: Any, seed: int, *, reduces: bool = True) -> St
         if parts is not None and parts[1] in _WITH_NUMBER:
             return _WITH_NUMBER[parts[1]](seed, int(parts[2]))
     known = ", ".join(STRATEGIES)
-    msg = (
+    raise ValueError(
         f"{where}: strategy must be one of {known}, or pct(depth) or deviations(most) with a "
         f"number, got {quoted(name)}"
     )
-    raise ValueError(msg)

@@ -58,10 +58,7 @@ class _Guided:
     """Chooses the events of one run: first those that the search wants to see, then any.
 
     Args:
-        nodes: The points of the search so far.
-        order: What is known of the order of steps.
         ahead: How many timers may fire early, each because of the one before.
-        surveyed: Which lists of the whole system scenarios have looked at, see `Footprints`.
 
     Attributes:
         footprints: What the steps touch.

@@ -42,7 +42,6 @@ class Chains:
     Args:
         seed: Any text; equal texts give equal choices on every platform.
         depth: Ordering constraints of the bugs it is after, at least 1.
-        horizon: How many events the run will have, more or less.
         unfair: After how many steps the choices become fair: a chain that never ends would
             starve the others for ever, which is no finding.
 
@@ -110,7 +109,6 @@ class ProbabilisticConcurrencyTesting(Sampling):
     """The strategy `pct`: it measures the default order first.
 
     Args:
-        seed: The seed.
         depth: Ordering constraints of the bugs it is after; None for 1, 2 and 3 in turn.
     """
 

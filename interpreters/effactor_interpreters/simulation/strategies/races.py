@@ -65,13 +65,7 @@ class HappensBefore:
         return self._planned(self._steps[index].footprint, index)
 
     def leaves_asleep(self, last: Footprint, ended: set[Object], asleep: Footprint) -> bool:
-        """Tell whether an event of the sleep set stays in it after a step.
-
-        Args:
-            last: What the step touched.
-            ended: The programs that have ended.
-            asleep: What the event would touch.
-        """
+        """Tell whether an event of the sleep set stays in it after a step."""
         if asleep.conflicts(last):
             return False
         if not asleep.ends:
@@ -147,7 +141,6 @@ class HappensBefore:
 
         Args:
             later: The later step: the one at *length*, or one that never happened.
-            length: How many steps came before it.
 
         Yields:
             The races, the latest first.
@@ -167,8 +160,6 @@ class HappensBefore:
         """Find out whether one step raced with a later one.
 
         Args:
-            later: The later step.
-            index: The one that it may have raced with.
             length: How many steps came before the later one. For an event that never happened
                 because of the other these may be all: those that do not depend on that step
                 could have come before it, and have let the event happen.
@@ -218,13 +209,7 @@ class HappensBefore:
         )
 
     def _wakeup(self, later: Step, without: int, length: int) -> Wakeup:
-        """List all that can come before *later* without some steps, and that one.
-
-        Args:
-            later: The later step.
-            without: The steps that are to come after it, and what depends on them.
-            length: How many steps came before it.
-        """
+        """List all that can come before *later* without some steps, and that one."""
         steps, before = self._steps, self._before
         first = (without & -without).bit_length()  # after the earliest of those
         without |= self._writers.get(("event", later.key), 0) & ~_up_to(first)  # took it back

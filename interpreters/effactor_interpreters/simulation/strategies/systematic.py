@@ -49,7 +49,6 @@ class Deviations:
     Delay bounding: Emmi, Qadeer, Rakamaric, "Delay-Bounded Scheduling", POPL 2011.
 
     Args:
-        seed: Plays no part.
         most: How many deviations to try at most; None for no limit.
     """
 

@@ -21,10 +21,6 @@ if TYPE_CHECKING:
 class Node:
     """A point of the search.
 
-    Args:
-        order: What is known of the order of steps.
-        ended: The programs that have ended there.
-
     Attributes:
         enabled: Identities of what could happen, without timers that are beyond the bound.
         beyond: Identities of those.
@@ -118,10 +114,6 @@ class Node:
 
     def _after(self, event: Planned, wakeup: Wakeup) -> Wakeup | None:
         """Say what is left of a sequence if an event happens first.
-
-        Args:
-            event: The event, which may be part of the sequence.
-            wakeup: The sequence.
 
         Returns:
             The rest; None if it makes a difference that the event comes first.

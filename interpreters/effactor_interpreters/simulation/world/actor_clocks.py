@@ -35,40 +35,23 @@ class LocalClock:
     __slots__ = ("_began", "_fast", "_read", "_slow", "ahead")
 
     def __init__(self) -> None:
-        """Make a clock that is right."""
         self.ahead: int = 0
         self._began = 0  # when it began to run as it does
         self._read = 0  # what it showed then
         self._slow = self._fast = 1  # so much true time for so much of its own
 
     def shows(self, now: int) -> int:
-        """Read it.
-
-        Args:
-            now: The true time.
-
-        Returns:
-            The time that has passed by this clock.
-        """
+        """Read it."""
         return self._read + (now - self._began) * self._fast // self._slow
 
     def when(self, time: int) -> int:
-        """Find the true time at which it will show a time.
-
-        Args:
-            time: The time.
-
-        Returns:
-            The first moment at which it shows that or more.
-        """
+        """Find the true time at which it will show a time."""
         return self._began - (self._read - time) * self._slow // self._fast
 
     def set(self, now: int, ahead: int, drift: float) -> None:
         """Let its time of day be wrong, and its pace.
 
         Args:
-            now: The true time.
-            ahead: How far its time of day is ahead of the true one now.
             drift: How much too slow it runs from now on, as a fraction above -1.
         """
         self._read, self._began = self.shows(now), now
@@ -79,8 +62,6 @@ class LocalClock:
         """Add to what is wrong with it.
 
         Args:
-            now: The true time.
-            skew: How far its time of day jumps ahead.
             drift: How much slower than now it runs from now on, as a fraction above -1.
         """
         ahead = self.shows(now) + self.ahead - now
@@ -88,11 +69,7 @@ class LocalClock:
 
 
 class Clocks:
-    """The times that the clocks of actors show, also if a clock is wrong.
-
-    Args:
-        world: The world, which knows the true time.
-    """
+    """The times that the clocks of actors show, also if a clock is wrong."""
 
     __slots__ = ("_world",)
 
@@ -144,12 +121,7 @@ class Clocks:
         return true if clock is None else clock.shows(true)
 
     def change(self, path: str, change: Callable[[LocalClock, int], None]) -> None:
-        """Change the clock of an actor, and with it when the timers that it has set fire.
-
-        Args:
-            path: The actor's path.
-            change: Changes the clock, given the true time.
-        """
+        """Change the clock of an actor, and with it when the timers that it has set fire."""
         world = self._world
         clock = world.injector_made.state.clocks.setdefault(path, LocalClock())
         timers = [timer for timer in world.timers.pending() if timer.source == path]
@@ -166,12 +138,6 @@ class Clocks:
 
 def translated(seconds: float, clocks: Mapping[str, LocalClock], source: str, target: str) -> float:
     """Convert a time that one actor has read from its clock to the clock of another.
-
-    Args:
-        seconds: The time that it has read.
-        clocks: The clocks that have ever been wrong, by the paths of their actors.
-        source: Path of the actor that has read it.
-        target: Path of the receiver.
 
     Returns:
         The same moment, in seconds of the target's clock.

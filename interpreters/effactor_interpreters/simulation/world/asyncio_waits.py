@@ -26,10 +26,6 @@ _IN_WORDS: Final[tuple[tuple[type[Any], str], ...]] = (
 class AsyncioWait:
     """What somebody awaits.
 
-    Args:
-        suspended: The coroutine that waits.
-        future: The future that it waits for.
-
     Attributes:
         holder: Path of the task or handler that holds the lock it waits for; empty if it is
             something else.

@@ -33,12 +33,7 @@ class Clients:
         """Learn that a client begins an operation.
 
         Args:
-            path: Path of the client that records it.
             client: The client; the path itself if none was given.
-            operation: The operation.
-
-        Returns:
-            What to call the client in the history.
         """
         if not path.startswith(RECORDING):
             return client

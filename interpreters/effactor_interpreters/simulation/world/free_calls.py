@@ -26,12 +26,6 @@ if TYPE_CHECKING:
 def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
     """Call a function for `free_call`, or what the scenario has put in its place.
 
-    Args:
-        world: The world, which knows what `sim.answer` was given.
-        function: What is to be called.
-        args: Its arguments.
-        kwargs: Its keyword arguments.
-
     Returns:
         What it returned; a coroutine is to be awaited.
     """
@@ -59,11 +53,11 @@ def _call_with_faults(
     sender = world.sender()
     world.note("fault", sender, sender, f"{name} {OUTSIDE_CALLS[outcome]}")
     if outcome == "error":
-        msg = f"the call of {name} failed (a simulated fault)"
-        raise ConnectionError(msg)
+        raise ConnectionError(f"the call of {name} failed (a simulated fault)")
     if outcome == "timeout":
-        msg = f"the call of {name} timed out (a simulated fault; the function did not run)"
-        raise TimeoutError(msg)
+        raise TimeoutError(
+            f"the call of {name} timed out (a simulated fault; the function did not run)"
+        )
     msg = f"the call of {name} timed out (a simulated fault; the function did run)"
     lost = _answered(answer, args, kwargs)
     if isawaitable(lost):
@@ -83,12 +77,7 @@ async def _losing(answer: Any, msg: str) -> None:
 
 
 class OutsideCoroutine(Generator[Any, Any, Any], Coroutine[Any, Any, Any]):
-    """What an `async` function of `free_call` returned: each of its steps touches the outside.
-
-    Args:
-        coroutine: The function's own coroutine.
-        footprints: Learn of each step.
-    """
+    """What an `async` function of `free_call` returned: each of its steps touches the outside."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, Any], footprints: Footprints) -> None:
         self._coroutine = coroutine

@@ -44,12 +44,7 @@ class MutableMessages:
         self._sent: dict[Key, Any] = {}
 
     def keep(self, key: Key, message: Any) -> None:
-        """Remember a message that is sent now, if it can be changed at all.
-
-        Args:
-            key: Identity of its event.
-            message: The message.
-        """
+        """Remember a message that is sent now, if it can be changed at all."""
         if _can_change(message):
             self._sent[key] = _contents(message)
 

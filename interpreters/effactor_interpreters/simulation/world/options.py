@@ -20,9 +20,6 @@ if TYPE_CHECKING:
 class Options:
     """Lists the events that may be next, and chooses one as the tape says.
 
-    Args:
-        world: The world.
-
     Attributes:
         deviations: For each choice that was not the default: number of the record,
             event, default event.
@@ -50,11 +47,7 @@ class Options:
         return Script(deviations, () if world.injector is None else tuple(world.injector.taken))
 
     def now(self, *, timers: bool = True) -> list[Event]:
-        """List what may happen next, in the default order.
-
-        Args:
-            timers: Whether timers may fire.
-        """
+        """List what may happen next, in the default order."""
         world = self._world
         faults = None if world.injector is None else world.injector.state
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
@@ -93,9 +86,6 @@ class Options:
 
     def choose(self, options: list[Event]) -> Event | None:
         """Choose what happens next.
-
-        Args:
-            options: What may, in the default order.
 
         Returns:
             The event; None if a fault has happened instead, as a step by itself.

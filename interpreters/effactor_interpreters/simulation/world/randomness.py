@@ -15,7 +15,6 @@ class Randomness:
     """Generators for programs, for handlers and for names: none disturbs another.
 
     Args:
-        seed: The run's seed.
         footprints: Records each draw; None if not needed.
 
     Attributes:

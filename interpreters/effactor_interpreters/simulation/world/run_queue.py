@@ -18,7 +18,6 @@ class RunQueue(deque[Any]):
     """Cells and fibers that are ready; tells the world of the fiber that it hands out."""
 
     def __init__(self, world: SimulatedWorld) -> None:
-        """Begin empty."""
         super().__init__()
         self._world = world
 
@@ -51,7 +50,6 @@ class BusyMailbox(deque[Any]):
     """
 
     def __init__(self, cell: Cell) -> None:
-        """Begin empty."""
         super().__init__()
         self._cell = cell
 

@@ -28,7 +28,6 @@ class Rounds:
     """Counts the rounds since something began.
 
     Args:
-        world: The world.
         ending: Whether all that is left is to settle. Then no message waits for ever: timers
             come before messages in the first rounds alone.
 
@@ -69,12 +68,7 @@ class Rounds:
         self._early = 0
 
     def fires(self, timer: VirtualTimer, *, early: bool) -> None:
-        """Learn that a timer is about to fire.
-
-        Args:
-            timer: The timer.
-            early: Whether messages are under way.
-        """
+        """Learn that a timer is about to fire."""
         if early:
             self._early += 1
             self.is_fair = self._ending and (self.is_fair or self._early >= _EARLY)

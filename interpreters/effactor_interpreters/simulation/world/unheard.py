@@ -22,9 +22,6 @@ if TYPE_CHECKING:
 class Unheard:
     """Collects the errors of a run that no caller received.
 
-    Args:
-        world: The world.
-
     Attributes:
         permitted: Classes of the exceptions that the scenario allows.
         allowed: How often one was allowed, by the name of its class and by what.

@@ -61,12 +61,7 @@ class Waiter:
 
 
 class WaitForGraph:
-    """The waiters that wait, and which of them wait for which.
-
-    Args:
-        systems: The systems, in which nothing can happen any more.
-        tasks: The tasks of asyncio that somebody waits for.
-    """
+    """The waiters that wait, and which of them wait for which."""
 
     def __init__(self, systems: Iterable[System], tasks: Iterable[SimulatedTask[Any]]) -> None:
         self._waiters: list[Waiter] = []
@@ -230,9 +225,6 @@ def _awaited(driver: Driver | TaskDriver) -> Any:
 def waiting(systems: Iterable[System]) -> Iterator[tuple[str, Any, Any]]:
     """List who waits: first the handlers of actors, then programs, in the order of their start.
 
-    Args:
-        systems: The systems.
-
     Yields:
         The full path of each, what it waits for, and the driver of a handler; None for a program.
     """
@@ -249,10 +241,6 @@ def deadlock(
     systems: Sequence[System], tasks: Sequence[SimulatedTask[Any]] = ()
 ) -> Deadlock | None:
     """Say who waits for whom, who holds what, and whether that is a circle.
-
-    Args:
-        systems: The systems, in which nothing can happen any more.
-        tasks: The tasks of asyncio, if the scenario itself waits: it may be one of them.
 
     Returns:
         The error to raise; None if there is no waiter.

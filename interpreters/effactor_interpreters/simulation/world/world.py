@@ -206,13 +206,7 @@ class SimulatedWorld:
     def expect_faults(
         self, conditions: Conditions, repeated: Sequence[RecordedFault], mode: Mode
     ) -> None:
-        """Learn, before the run, what is to go wrong and what may.
-
-        Args:
-            conditions: The network, a plan and a budget.
-            repeated: Faults of an earlier run.
-            mode: How they are repeated.
-        """
+        """Learn, before the run, what is to go wrong and what may."""
         if conditions.may_fail or conditions.faults is not None or repeated:
             self.injector = FaultInjector(
                 self,
@@ -341,15 +335,7 @@ class SimulatedWorld:
     def goes_on_later(
         self, callback: Callback, path: str, owner: str, work: Any, maker: str = ""
     ) -> None:
-        """Let a task or handler go on in a step of its own.
-
-        Args:
-            callback: Lets it go on.
-            path: Its path.
-            owner: Path of the actor, run or scenario that it belongs to.
-            work: Its coroutine, if it has not waited for anything but let others go on.
-            maker: If it is a task that begins, the path of its creator.
-        """
+        """Let a task or handler go on in a step of its own."""
         if self.footprints is not None:
             self.footprints.read(CLOCK)  # no timer fires long before it goes on
         place = None if work is None or maker else place_of(work)
@@ -368,14 +354,7 @@ class SimulatedWorld:
     def calls_back_later(
         self, callback: Callback, function: Any, args: Any, *, is_users: bool
     ) -> None:
-        """Let a callback run that was given to `call_soon` or to a future.
-
-        Args:
-            callback: Calls the function.
-            function: The function.
-            args: Its arguments.
-            is_users: Whether it is the user's own, and no library's.
-        """
+        """Let a callback run that was given to `call_soon` or to a future."""
         name = getattr(function, "__name__", type(function).__name__).strip("<>")
         self._seq += 1
         key = self.numbered(("/callbacks", "wake"))
@@ -714,9 +693,6 @@ class SimulatedWorld:
 
     def step(self, *, timers: bool = True) -> bool:
         """Let one event happen.
-
-        Args:
-            timers: Whether it may be a timer.
 
         Returns:
             False if there was none.
