@@ -7,6 +7,7 @@ run, last registered first.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
@@ -84,16 +85,15 @@ class Scope:
 
 
 @final
+@dataclass(slots=True, eq=False, repr=False)
 class EndForks(InternalOperation[None]):
     """Interrupt what runs in a scope, and wait for its end. The engine's own operation."""
 
-    __slots__ = ("scope",)
-
-    def __init__(self, scope: Scope) -> None:
-        self.scope: Scope = scope
+    scope: Scope
 
 
 @final
+@dataclass(slots=True, eq=False, repr=False)
 class RunFinalizers(Composite[Any, Any, Any]):
     """Run the finalisers of a scope. The engine's own node.
 
@@ -101,10 +101,7 @@ class RunFinalizers(Composite[Any, Any, Any]):
     which the scope has to stop.
     """
 
-    __slots__ = ("scope",)
-
-    def __init__(self, scope: Scope) -> None:
-        self.scope: Scope = scope
+    scope: Scope
 
     @override
     def expand(self) -> Program[Any, Any, Any]:
@@ -112,15 +109,13 @@ class RunFinalizers(Composite[Any, Any, Any]):
 
 
 @final
+@dataclass(slots=True, eq=False, repr=False)
 class AmongHandlers(Program[Any, Any, Any]):
     """Run *source* among the handlers of *effects*. The engine's own node.
 
     A finaliser runs when the scope ends: outside of `handle`, where it was written.
     """
 
-    __slots__ = ("effects", "source", "table")
-
-    def __init__(self, source: Program[Any, Any, Any], effects: Any, table: Any) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.effects: Any = effects
-        self.table: Any = table
+    source: Program[Any, Any, Any]
+    effects: Any
+    table: Any
