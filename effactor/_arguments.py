@@ -66,3 +66,11 @@ def waiting_time(where: str, value: float | None, argument: str = "timeout") -> 
     if value is None or value == math.inf:
         return value
     return number(where, argument, value, others=", math.inf for ever, or None")
+
+
+def check_type(
+    where: str, argument: str, value: object, kind: Any, expected: str, hint: str = ""
+) -> None:
+    """Raise `TypeError` unless *value* is of *kind*, which *expected* says in words."""
+    if not isinstance(value, kind):
+        raise TypeError(f"{where}: {argument} must be {expected}, got {quoted(value)}{hint}")

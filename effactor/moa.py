@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import count, seconds
+from effactor._arguments import check_type, count, seconds
 from effactor._quoting import quoted
 from effactor.agents._system import AHEAD, AgentSystem
 from effactor.flow._arguments import is_flow
@@ -154,8 +154,7 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
     if not given:
         raise ValueError("moa_tree: layers must not be empty; write [moa_layer(...)]")
     for layer in given:
-        if not isinstance(layer, Flow):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"moa_tree: layers must be results of moa_layer, got {quoted(layer)}")
+        check_type("moa_tree", "layers", layer, Flow, "results of moa_layer")
     return reduce(lambda above, layer: above.flat_map(layer), given).map(result)
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Never, Self
 
 from typing_extensions import override
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
@@ -32,10 +33,9 @@ class CancellationToken:
 
     def __init__(self, parent: CancellationToken | None = None) -> None:
         """Create a token. If the parent is cancelled, the new token is cancelled, too."""
-        if parent is not None and not isinstance(parent, CancellationToken):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f"CancellationToken: parent must be a CancellationToken, got {quoted(parent)}"
-            )
+        check_type(
+            "CancellationToken", "parent", parent, CancellationToken | None, "a CancellationToken"
+        )
         # Ordered, because taking the first of a dict is slow where many have been taken.
         self._callbacks: OrderedDict[object, Callable[[], object]] = OrderedDict()
         self._cancelled: bool = False
@@ -78,8 +78,7 @@ class CancellationToken:
         Raises:
             ExceptionGroup: The exceptions of the callbacks.
         """
-        if not isinstance(reason, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"cancel: reason must be a string, got {quoted(reason)}")
+        check_type("cancel", "reason", reason, str, "a string")
         if self.cancelled:
             return False
         self._cancelled, self._reason = True, reason

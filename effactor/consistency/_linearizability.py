@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import count
+from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.consistency._diagram import diagram, duration
 from effactor.consistency._model import Model, check_hashable
@@ -145,10 +145,7 @@ def linearizable(
         ValueError: If *limit* is below 1, or an operation ends before it begins.
     """
     judged = operations_of("linearizable", history)
-    if not isinstance(model, Model):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(
-            f"linearizable: model must be a Model, such as models.register(), got {quoted(model)}"
-        )
+    check_type("linearizable", "model", model, Model, "a Model, such as models.register()")
     if partition is not None and not callable(partition):
         raise TypeError(
             f"linearizable: partition must be a function of an operation, got {quoted(partition)}"

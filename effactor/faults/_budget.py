@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
@@ -262,7 +262,4 @@ def _plan(plan: Any) -> tuple[Fault, ...]:
 
 def check_faults(where: str, faults: object) -> None:
     """Check the argument `faults`."""
-    if faults is not None and not isinstance(faults, Faults):
-        raise TypeError(
-            f"{where}: faults must be Faults(...), as in Faults(crash=True), got {quoted(faults)}"
-        )
+    check_type(where, "faults", faults, Faults | None, "Faults(...), as in Faults(crash=True)")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.stream_agents._agents import StreamAgent
@@ -62,8 +62,7 @@ class App:
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
             what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
             raise ValueError(f"App: id must be {what}, got {quoted(id)}")
-        if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"App: broker must be a Broker, got {quoted(broker)}")
+        check_type("App", "broker", broker, Broker | None, "a Broker")
         self.id: Final = id
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)

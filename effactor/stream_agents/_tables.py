@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, final, get_origin, overload
 
 from typing_extensions import TypeVar, override
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.programs._structure import a_function
 from effactor.stream_agents._changes import NONE, Store, can_change, copied
@@ -245,10 +246,7 @@ class Tables:
             raise RuntimeError(
                 f"{where}: tables are read when the app starts; define it before that"
             )
-        if not isinstance(windows, Windows | None):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f"{where}: windows must be windows, got {quoted(windows)}; write tumbling(60)"
-            )
+        check_type(where, "windows", windows, Windows | None, "windows", "; write tumbling(60)")
         if default is not None or windows is not None:
             a_function(where, "default", default, "the value of a key that has none")
         if type is None:

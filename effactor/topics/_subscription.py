@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.topics._topic import Topic
 
@@ -33,8 +33,7 @@ class Prefix:
 
     def __post_init__(self) -> None:
         """Refuse what is not a string."""
-        if not isinstance(self.text, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"Prefix: text must be a string, got {quoted(self.text)}")
+        check_type("Prefix", "text", self.text, str, "a string")
 
     def __call__(self, name: str) -> bool:
         """Return whether the topic's name starts with the text."""

@@ -7,6 +7,7 @@ from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._arguments import check_type
 from effactor._quoting import one_line, quoted
 from effactor.errors import BadFlow
 from effactor.flow._checking import check_written
@@ -157,10 +158,7 @@ def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _a_text(where: str, text: Any) -> None:
-    if not isinstance(text, str):
-        raise TypeError(
-            f"{where}: text must be a string, got {quoted(text)}; for a file use path.read_text()"
-        )
+    check_type(where, "text", text, str, "a string", "; for a file use path.read_text()")
 
 
 def _yaml(where: str) -> Any:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from typing_extensions import override
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
@@ -111,10 +112,7 @@ def save(system: System) -> Coroutine[Any, Any, dict[str, Any]]:
 def load(system: System, states: Mapping[str, Any], unknown: Unknown) -> Coroutine[Any, Any, None]:
     """Do what `ActorSystem.load_state` promises; wrong arguments are errors at once."""
     _check_outside(system, "load_state")
-    if not isinstance(states, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(
-            f"load_state: states must be a mapping of paths to states, got {quoted(states)}"
-        )
+    check_type("load_state", "states", states, Mapping, "a mapping of paths to states")
     if unknown not in ("fail", "skip"):  # no set: it may be unhashable
         raise ValueError(f'load_state: unknown must be "fail" or "skip", got {quoted(unknown)}')
     return _load(system, _targets(system, states, unknown))
@@ -162,8 +160,7 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
     found: dict[Cell, Any] = {}
     missing: dict[str, tuple[str, ...]] = {}
     for path, state in states.items():
-        if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"load_state: the keys of states must be paths, got {quoted(path)}")
+        check_type("load_state", "the keys of states", path, str, "paths")
         cell = system.cells.get(path) or system.cells.get(system.relative(path))
         if cell is None or not cell.is_alive:
             missing[path] = system.nearest(path)

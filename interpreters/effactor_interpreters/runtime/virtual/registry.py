@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from typing import TYPE_CHECKING, Any, final
 
-from effactor._arguments import number
+from effactor._arguments import check_type, number
 from effactor._quoting import quoted
 from effactor.actors._ids import VirtualId, name_of
 from effactor.actors._registry_store import RegistryStore
@@ -61,10 +61,7 @@ class VirtualActorRegistry(Messages):
         *,
         idle_seconds: float | None = None,
     ) -> None:
-        if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f"VirtualActorRegistry: system must be an ActorSystem, got {quoted(system)}"
-            )
+        check_type("VirtualActorRegistry", "system", system, ActorSystem, "an ActorSystem")
         if store is not None and not isinstance(store, RegistryStore):  # pyright: ignore[reportUnnecessaryIsInstance]
             made = f"; write {store.__name__}()" if isinstance(store, type) else ""
             raise TypeError(
@@ -92,10 +89,7 @@ class VirtualActorRegistry(Messages):
         Raises:
             LookupError: If the system has none.
         """
-        if not isinstance(system, ActorSystem):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f"VirtualActorRegistry.of: system must be an ActorSystem, got {quoted(system)}"
-            )
+        check_type("VirtualActorRegistry.of", "system", system, ActorSystem, "an ActorSystem")
         registry = system_of(system).virtual_actors
         if registry is None:
             raise LookupError(
