@@ -6,7 +6,10 @@ import asyncio
 from dataclasses import dataclass
 
 from benchmarks.classic import Direct, Dispatching, PlainDirect, PlainDispatching
-from effactor import Actor, ActorRef, Message, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
 
 
 @dataclass(frozen=True, slots=True)

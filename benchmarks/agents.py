@@ -20,8 +20,10 @@ from benchmarks.ephemerals import Boss, gathered
 from benchmarks.latency import percentiles
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.pace import slowdown
-from effactor.agents import AgentActor, AgentSystem, Task
-from effactor.flow import agent
+from effactor.agents._agent import AgentActor
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import Task
+from effactor.flow._loops import agent
 
 TOPIC = "agents"
 

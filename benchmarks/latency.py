@@ -16,7 +16,7 @@ from typing import Any
 from benchmarks.actors import Awaited, Get, Plain, classic_direct, classic_plain_direct
 from benchmarks.classic import stop_all
 from benchmarks.measuring import MICRO, Effort, Row
-from effactor import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 TOPIC = "latency"
 

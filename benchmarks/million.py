@@ -17,7 +17,9 @@ from typing import Final
 from benchmarks.actors import Get
 from benchmarks.measuring import Effort, Row
 from benchmarks.memory import resident
-from effactor import Actor, ActorSystem, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 TOPIC = "million"
 

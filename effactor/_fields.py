@@ -10,7 +10,7 @@ import effactor.programs._structure as structure
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
-from effactor.programs._scheduled_messages import Timer
+from effactor.programs._sending import Timer
 
 _ABSENT = object()
 

@@ -1,4 +1,7 @@
-"""Quote values in errors, log lines, notes and reports: short, whatever their repr does.
+"""Quote values in errors, log lines and reports: short, redacted, and safe for a terminal.
+
+What is to be kept out is looked for in a whole text: of one that was shortened before, a part of a
+number could be left, which no pattern would match.
 
 A message may hold a megabyte, or have a repr that raises. What its class keeps out of its repr
 stays out. As with the standard library's `reprlib`, large values are not written out to be cut.
@@ -9,15 +12,67 @@ from __future__ import annotations
 import dataclasses
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import lru_cache
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final
-
-from effactor._printable import printable
-from effactor._redaction import redacted, redacting
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Generator, Iterable
+
+
+Redact: TypeAlias = "str | re.Pattern[str] | Callable[[str], str]"
+"""A pattern of what to leave out, or a function that returns a text without it."""
+
+REDACTED: Final = "[redacted]"
+"""Stands for what a pattern has matched."""
+
+_current: ContextVar[Callable[[str], str] | None] = ContextVar("redact", default=None)
+
+
+def redacting() -> bool:
+    """Return whether anything is to be kept out."""
+    return _current.get() is not None
+
+
+def redacted(text: str) -> str:
+    """Return a text without what is to be kept out now."""
+    redact = _current.get()
+    return text if redact is None else redact(text)
+
+
+@contextmanager
+def without(redact: Redact | None) -> Generator[None]:
+    """Keep something out of all that is quoted in the block.
+
+    Args:
+        redact: What; None for nothing.
+    """
+    if isinstance(redact, str | re.Pattern):
+        try:
+            pattern = re.compile(redact)
+        except re.error as error:
+            raise ValueError(
+                f"redact must be a regular expression, got {redact!r}: {error}"
+            ) from None
+        token = _current.set(lambda text: pattern.sub(REDACTED, text))
+    elif redact is None or callable(redact):
+        token = _current.set(redact)
+    else:
+        raise TypeError(
+            f"redact must be a pattern or a function of a string, got {type(redact).__name__}"
+        )
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
+def printable(text: str) -> str:
+    """Take out what would not be printed, but obeyed."""
+    return "".join(c if c.isprintable() or c == "\n" else " " for c in text)
+
 
 _ITEMS: Final = 20  # of a container
 _LEVELS: Final = 4  # of containers inside containers

@@ -17,12 +17,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.dry_run.interpreter import dry_run
     from effactor_interpreters.fibers.stepping import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
-    from effactor_interpreters.remote.redis_mailbox import RedisMailbox
+    from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.stream_sources.channel import Channel
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.system.tracing import trace_messages
+    from effactor_interpreters.runtime.system.event_stream import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
@@ -68,7 +68,7 @@ _HOMES = {
     "Faults": "effactor.faults._budget",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
-    "RedisMailbox": "effactor_interpreters.remote.redis_mailbox",
+    "RedisMailbox": "effactor_interpreters.remote.mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",
     "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
     "Request": "effactor_interpreters.fibers.stepping",
@@ -85,7 +85,7 @@ _HOMES = {
     "run_free": "effactor_interpreters.fibers.synchronous",
     "simulate": "effactor_interpreters.simulation.scenario.run",
     "step": "effactor_interpreters.fibers.stepping",
-    "trace_messages": "effactor_interpreters.runtime.system.tracing",
+    "trace_messages": "effactor_interpreters.runtime.system.event_stream",
 }
 
 if not TYPE_CHECKING:

@@ -17,9 +17,9 @@ from effactor._arguments import check_type, count, seconds
 from effactor._quoting import quoted
 from effactor.agents._system import AHEAD, AgentSystem
 from effactor.flow._arguments import is_flow
+from effactor.flow._concurrency import at_least
 from effactor.flow._flow import Flow
-from effactor.flow._quorum import at_least
-from effactor.flow._sources import agent, pure
+from effactor.flow._loops import agent, pure
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from typing_extensions import TypeIs
 
     from effactor.actors._actor import Actor
-    from effactor.actors._shutdown import ShutdownMode
+    from effactor.actors._stopping import ShutdownMode
     from effactor.agents._run import AgentRun
     from effactor.agents._task import Assignment
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor import Program
-from effactor.interpreters import run_free, step
-from effactor.programs import Exit
 from effactor.programs._environment import Sleep
+from effactor.programs._exits import Exit
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.stepping import step
+from effactor_interpreters.fibers.synchronous import run_free
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Request
+    from effactor_interpreters.fibers.stepping import Request
 
 
 def virtual(program: Program[Any, Any]) -> Exit[Any, Any]:

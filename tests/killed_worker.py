@@ -7,14 +7,14 @@ import sys
 
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem
-from effactor.interpreters import (
-    RedisBroker,
-    RedisMailbox,
-    RedisRegistryStore,
-    VirtualActorRegistry,
-)
-from effactor.topics import Subscription, topic
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.topics._topic import Subscription, topic
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.remote.mailbox import RedisMailbox
+from effactor_interpreters.remote.registry_store import RedisRegistryStore
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 numbers = topic("numbers", int)
 

@@ -20,14 +20,24 @@ import effactor.middleware
 import effactor.moa
 import effactor.schedules
 import effactor.topics
-from effactor import Actor, ActorRef, Program
-from effactor.actors import ActorContext, Cancellable, CancellationToken
-from effactor.agents import AgentActor, AgentRun, AgentSystem, TaskResult
-from effactor.coordination import Deferred, Queue, Semaphore
-from effactor.flow import Flow
+from effactor.actors._actor import Actor, ActorContext
+from effactor.actors._context import Cancellable
+from effactor.actors._envelope import CancellationToken
+from effactor.actors._ref import ActorRef
+from effactor.agents._agent import AgentActor
+from effactor.agents._run import AgentRun
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import TaskResult
+from effactor.coordination._deferred import Deferred
+from effactor.coordination._queue import Queue
+from effactor.coordination._semaphore import Semaphore
+from effactor.flow._flow import Flow
 from effactor.moa import MoASystem
-from effactor.programs import Fiber, Replies, Timer
-from effactor.schedules import Schedule
+from effactor.programs._fork import Fiber
+from effactor.programs._program import Program
+from effactor.programs._replies import Replies
+from effactor.programs._sending import Timer
+from effactor.schedules._schedule import Schedule
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import AskTimeout, Deadlock, Timeout, errors
-from effactor.errors import ActorNotFound, NameTaken
+from effactor import errors
+from effactor.errors import ActorNotFound, AskTimeout, Deadlock, NameTaken, Timeout
 from effactor.traces._canonical import canonical
 
 ERRORS: list[Any] = [

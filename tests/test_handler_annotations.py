@@ -12,7 +12,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, Do, Message, Program, handler, program, pure
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.programs._do import Do, program
+from effactor.programs._program import Program, pure
 
 if TYPE_CHECKING:
     from decimal import Decimal

@@ -12,7 +12,12 @@ from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedD
 import pytest
 from typing_extensions import TypeAliasType, TypeVar, override
 
-from effactor import Actor, ActorRef, Do, Message, Program, handler, program, pure
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.programs._do import Do, program
+from effactor.programs._program import Program, pure
 
 T = TypeVar("T")
 

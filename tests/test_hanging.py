@@ -7,7 +7,8 @@ import pytest
 
 HANGS = """
 import asyncio
-from effactor import Actor, ActorSystem
+from effactor.actors._actor import Actor
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from worlds import WORLDS
 
 class Silent(Actor):

@@ -8,8 +8,7 @@ import pytest
 from pydantic import BaseModel, ValidationError
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor import Message
-from effactor.actors._message import Declaration, declared
+from effactor.actors._message import Declaration, Message, declared
 
 T = TypeVar("T")
 R = TypeVar("R")

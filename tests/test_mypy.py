@@ -38,7 +38,8 @@ from returns.pipeline import flow, pipe
 from returns.pointfree import alt, apply, bind, bind_result, lash, map_
 from returns.result import Result
 
-from effactor import Effect, Program, pure
+from effactor.programs._effects import Effect
+from effactor.programs._program import Program, pure
 
 
 class Sql(Effect[str]): ...
@@ -75,8 +76,18 @@ WRONG = """
 from dataclasses import dataclass
 from typing import Never
 
-from effactor import ActorRef, AskFailed, Do, Effect, Message, Program
-from effactor import fail, free_ask, free_sleep, free_tell, perform, program, run_free
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
+from effactor.programs._do import Do
+from effactor.programs._effects import Effect
+from effactor.programs._program import Program
+from effactor.programs._do import program
+from effactor.programs._effects import perform
+from effactor.programs._environment import free_sleep
+from effactor.programs._program import fail
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.fibers.synchronous import run_free
 
 
 class Get(Message[int]): ...

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from effactor import pure
+from effactor.programs._program import pure
 
 
 class Pair(NamedTuple):

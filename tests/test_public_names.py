@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import effactor
-from effactor.interpreters import Simulation, simulate
+from effactor_interpreters.simulation.scenario.run import simulate
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

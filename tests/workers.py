@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor.agents import AgentActor
+from effactor.agents._agent import AgentActor
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor.flow import Flow
-    from effactor.interpreters import ActorSystem
+    from effactor.flow._flow import Flow
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 log: list[str] = []
 """What workers have done, in order; `run` begins with it empty."""

@@ -13,15 +13,15 @@ import hanging
 import pytest
 from typing_extensions import TypeVar, override
 
-from effactor.interpreters import ActorSystem, simulate
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from _pytest.mark import ParameterSet
 
-    from effactor.interpreters import Simulation
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 _LOOK: Final = 1e-6

@@ -6,7 +6,8 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from effactor.interpreters import Faults, Simulation
+from effactor.faults._budget import Faults
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 Scenario = Callable[[Simulation], None] | Callable[[], Coroutine[Any, Any, None]]
 

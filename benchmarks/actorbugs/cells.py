@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from effactor import Actor, ActorRef, Message, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,8 +10,15 @@ from functools import partial
 from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor import Actor, ActorRef, AskFailed, Do, Message, free_ask, free_tell, handler, program
-from effactor.interpreters import Faults, Simulation
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
+from effactor.faults._budget import Faults
+from effactor.programs._do import Do, program
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 # ---------------------------------------------------------------- two votes in a term
 

@@ -16,7 +16,9 @@ from dataclasses import dataclass
 
 from benchmarks.actorbugs.arguments import count
 from benchmarks.actorbugs.catalogue import BUGS
-from effactor.interpreters import explore, replay, simulate
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.exploration.replay import replay
+from effactor_interpreters.simulation.scenario.run import simulate
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,9 @@
 This package describes actors: their classes, handlers, messages, refs, mailboxes, supervision and
 stop policies. An `ActorSystem` runs them::
 
-    from effactor import Actor, ActorSystem, handler
+    from effactor.actors._actor import Actor
+    from effactor.actors._handler import handler
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
     class Clerk(Actor[str]):
         @handler
@@ -17,10 +19,9 @@ stop policies. An `ActorSystem` runs them::
 """
 
 from effactor.actors._actor import Actor, ActorContext
-from effactor.actors._cancellation import CancellationToken
-from effactor.actors._envelope import Envelope, MessageKind, SendOptions
+from effactor.actors._context import Cancellable
+from effactor.actors._envelope import CancellationToken, Envelope, MessageKind, SendOptions
 from effactor.actors._handler import handler
-from effactor.actors._ids import VirtualId
 from effactor.actors._mailboxes import (
     FastMailbox,
     Full,
@@ -32,16 +33,20 @@ from effactor.actors._mailboxes import (
     Queued,
     ThreadedMailbox,
 )
-from effactor.actors._message import Message
+from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._middleware import Middleware, MiddlewareContext, Next
 from effactor.actors._pool import Pool, pool
-from effactor.actors._priority import Priority
 from effactor.actors._ref import ActorRef, ReplyIterator, StopManner
-from effactor.actors._registry_store import MemoryRegistryStore, RegistryStore
-from effactor.actors._scheduled_messages import Cancellable
-from effactor.actors._shutdown import ShutdownManner, ShutdownMode, When
 from effactor.actors._spawn_options import SpawnOptions
-from effactor.actors._stop_policy import AfterIdle, AfterMessage, StopMode, StopPolicy
+from effactor.actors._stopping import (
+    AfterIdle,
+    AfterMessage,
+    ShutdownManner,
+    ShutdownMode,
+    StopMode,
+    StopPolicy,
+    When,
+)
 from effactor.actors._supervision import (
     AllForOneStrategy,
     Decider,
@@ -50,7 +55,7 @@ from effactor.actors._supervision import (
     RestForOneStrategy,
     SupervisorStrategy,
 )
-from effactor.actors._terminated import Terminated
+from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId
 
 __all__ = [
     "Actor",

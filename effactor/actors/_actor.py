@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, overl
 from typing_extensions import TypeVar, Unpack, override
 
 from effactor.actors._behavior_builder import behavior_of
-from effactor.actors._orchestration import Orchestration
-from effactor.actors._scheduled_messages import Scheduling
+from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._spawn_options import DEFAULT, Props, props
-from effactor.actors._stop_policy import StopMode
+from effactor.actors._stopping import StopMode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Mapping
@@ -22,12 +21,11 @@ if TYPE_CHECKING:
     from effactor.actors._middleware import Middleware
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._stop_policy import StopPolicy
+    from effactor.actors._stopping import StopPolicy
     from effactor.actors._supervision import SupervisorStrategy
     from effactor.agents._task import Assignment, Task, TaskResult
     from effactor.programs._program import Program
-    from effactor.topics._subscription import Subscription
-    from effactor.topics._topic import Topic
+    from effactor.topics._topic import Subscription, Topic
 
 A = TypeVar("A")
 E = TypeVar("E")

@@ -1,4 +1,4 @@
-"""Evaluate the type annotations of handlers and actors, and find the message classes in them.
+"""Read the annotations of handlers: the message classes, and whether the reply type fits.
 
 An annotation may be text (`from __future__ import annotations`), and may name
 classes that are local to the function that defines the actor.
@@ -11,11 +11,12 @@ import sys
 import types
 import typing
 from collections import ChainMap
+from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, Annotated, Any
 
 from effactor._quoting import quoted
-from effactor._type_hints import unaliased
-from effactor.actors._priority import Priority
+from effactor._type_hints import answer_of, fits, named, unaliased
+from effactor.actors._message import Priority, declared
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -127,3 +128,36 @@ def with_priorities(
         raise TypeError(f"{where}: {quoted(annotation)} is not a message class")
     for member in members:
         yield from with_priorities(where, member, priority)
+
+
+def check_reply(owner: type[Any], name: str, function: Any, message_type: type[Any]) -> None:
+    """Check that a handler's return type is the reply that its message declares.
+
+    What cannot be decided at run time (type variables, protocols, names imported under
+    TYPE_CHECKING) is left to the type checkers.
+    """
+    declaration = declared(message_type)
+    annotation = signature(function).return_annotation
+    if declaration.reply is Any or annotation is inspect.Signature.empty:
+        return
+    try:
+        evaluated = evaluate(owner, function, annotation)
+    except NameError:
+        return
+    streams = inspect.isasyncgenfunction(function)
+    reply = _streamed(evaluated) if streams else answer_of(evaluated)
+    if reply is not Any and not fits(reply, declaration.reply):
+        raise TypeError(
+            f"{owner.__qualname__}.{name} replies {named(reply)}, but {message_type.__name__} "
+            f"declares {named(declaration.reply)}; change the handler's return annotation, or "
+            f"the message to Message[{named(reply)}]"
+        )
+
+
+def _streamed(annotation: Any) -> Any:
+    """Make list[T] of AsyncIterator[T] and AsyncGenerator[T, ...]: the reply to an ask."""
+    annotation = unaliased(annotation)
+    origin: Any = typing.get_origin(annotation)
+    if isinstance(origin, type) and issubclass(origin, AsyncIterable):
+        return list[typing.get_args(annotation)[0]]  # type: ignore[misc]  # a type made at run time
+    return list

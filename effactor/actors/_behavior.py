@@ -1,5 +1,9 @@
 """`Behavior`: the dispatch table of an actor, which finds the handler of each message.
 
+A message gets an envelope only if the receiver reads it. The check looks for the names that the
+methods of the class use. If only helper functions outside the class read `context.message`, write
+`envelopes = True` in the class.
+
 An entry is called with the actor and the message. Where a type has one handler and
 no guard, the entry is that handler itself, so that guards cost only those who use them.
 """
@@ -11,19 +15,66 @@ import inspect
 import types
 from collections.abc import Awaitable
 from dataclasses import dataclass
-from functools import wraps
+from functools import cached_property, wraps
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
-from effactor.actors._envelope_use import reads_envelopes
 from effactor.actors._handler import topics_of
 from effactor.actors._spawn_options import DEFAULT
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from effactor.topics._topic import Topic
+
+
+_NAMES = frozenset({"context", "message"})
+
+
+def reads_envelopes(cls: type[Any]) -> bool:
+    """Return whether handlers of a class of actors may read `self.context.message`.
+
+    Returns:
+        What its attribute `envelopes` says, if it has one; else whether one of its methods
+        uses both names. A class that uses them for something else is only slower.
+    """
+    stated = getattr(cls, "envelopes", None)
+    if stated is not None:
+        return bool(stated)
+    for base in cls.__mro__:
+        if "__effactor_root__" in base.__dict__:
+            break
+        for value in base.__dict__.values():
+            if any(names >= _NAMES for names in _names(value)):
+                return True
+    return False
+
+
+def _names(value: Any) -> Iterator[set[str]]:
+    """Yield the names that a method uses, with all functions inside it."""
+    function = getattr(value, "__func__", value)
+    if isinstance(value, property):
+        function = value.fget
+    elif isinstance(value, cached_property):
+        function = value.func
+    wrapped = function
+    while wrapped is not None:
+        code = getattr(wrapped, "__code__", None)
+        if isinstance(code, types.CodeType):
+            yield set(_of_code(code))
+        mark = getattr(wrapped, "__effactor_handles__", None)
+        guard = getattr(getattr(mark, "when", None), "__code__", None)
+        if isinstance(guard, types.CodeType):
+            yield set(_of_code(guard))
+        wrapped = getattr(wrapped, "__wrapped__", None)
+
+
+def _of_code(code: types.CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from _of_code(constant)
 
 
 class NoGuardHolds(Exception):

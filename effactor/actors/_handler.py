@@ -13,7 +13,7 @@ from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
 from effactor.actors._annotations import evaluate, signature, with_priorities
-from effactor.actors._priority import check_priority
+from effactor.actors._message import check_priority
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Coroutine

@@ -1,8 +1,10 @@
-"""`Message`: the base class of messages that declare the types of their reply and failures.
+"""`Message`, the base class of typed messages; `Priority`; and the message `Terminated`.
 
 `Message[R, E]` declares the type of the reply and the failures, for type checkers and for the
 runtime. A declared failure is a reply and does not restart the actor. Any other object may be a
 message, too; the type of its reply is `Any`.
+
+After the death watch of Akka and Pekko, and the monitors of Erlang.
 """
 
 from __future__ import annotations
@@ -11,7 +13,8 @@ import sys
 import types
 import typing
 from abc import abstractmethod
-from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self, final
 
 from typing_extensions import TypeVar
 
@@ -20,6 +23,8 @@ from effactor._type_hints import arguments_of, unaliased
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    from effactor.actors._ref import ActorRef
 
 R = TypeVar("R")
 E = TypeVar("E", default=Never)
@@ -155,3 +160,46 @@ def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
         return (annotation,)
     # Never and literals declare nothing that can be checked.
     return ()
+
+
+@dataclass(frozen=True, slots=True)
+class Priority:
+    """The priority of a message type: `Annotated[Cancel, Priority(10)]`.
+
+    Use it in the annotation of a handler's message, or in `Actor[...]`. A mailbox with
+    `order="priority"` delivers the highest priority first, and equal priorities in order of
+    arrival. Other mailboxes ignore it.
+
+    Attributes:
+        value: An integer. The default priority is 0.
+    """
+
+    value: int
+
+    def __post_init__(self) -> None:
+        """Check the field."""
+        check_priority("Priority", "value", self.value)
+
+
+def check_priority(where: str, name: str, value: object) -> None:
+    """Check a priority."""
+    if isinstance(value, bool) or not isinstance(value, int):
+        raise TypeError(f"{where}: {name} must be an integer, got {quoted(value)}")
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Terminated(Message[None]):
+    """The message that a watching actor receives when the watched actor has stopped.
+
+    After `context.watch(ref)` or `free_watch(ref)` it arrives once, however the actor stopped. The
+    watching actor needs a handler for it; `Actor[...]` need not list it.
+
+    Attributes:
+        ref: The ref of the stopped actor, as it was given to `watch`.
+        reason: Why the actor stopped, such as `asked to stop by /shop`. It is text for logs; do not
+            base decisions on it.
+    """
+
+    ref: ActorRef[Any]
+    reason: str = ""

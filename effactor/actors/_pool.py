@@ -9,7 +9,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._arguments import count
 from effactor.actors._actor import Actor
-from effactor.actors._stop_policy import StopMode, StopPolicy
+from effactor.actors._stopping import StopMode, StopPolicy
 from effactor.actors._supervision import OneForOneStrategy, a_strategy
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ def pool(
         TypeError: If an argument has a wrong type.
         ValueError: If *size* is below 1.
     """
-    from effactor.programs._arguments import check_spawn
+    from effactor.programs._operation import check_spawn
 
     check_spawn("pool", worker, None, "worker")
     count("pool", "size", size)

@@ -666,6 +666,6 @@ class Unbound:
 
 
 # Placed last: operations need ActorRef only for their annotations.
-import effactor.programs._arguments as arguments  # noqa: E402
 import effactor.programs._lifecycle as lifecycle  # noqa: E402
+import effactor.programs._operation as arguments  # noqa: E402
 import effactor.programs._sending as sending  # noqa: E402

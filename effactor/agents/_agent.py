@@ -13,8 +13,7 @@ from effactor._arguments import seconds
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.agents._card import AgentCard, check_card, completed, types_of
-from effactor.agents._events import StreamResult
-from effactor.agents._spans import CURRENT, Span, outlet_of
+from effactor.agents._events import CURRENT, Span, StreamResult, outlet_of
 from effactor.agents._task import Assignment, Out, Task, TaskResult
 from effactor.programs._environment import free_call
 from effactor.programs._retries import checked_schedule
@@ -23,8 +22,7 @@ from effactor.programs._structure import is_program
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
-    from effactor.agents._events import TaskEventType
-    from effactor.agents._spans import Followed
+    from effactor.agents._events import Followed, TaskEventType
     from effactor.programs._program import Program
     from effactor.schedules._schedule import Schedule
 

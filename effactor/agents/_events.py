@@ -1,13 +1,31 @@
-"""The events of an agent's task: started, progress, chunk, completed, failed, cancelled."""
+"""The events of a task, and their delivery to those who follow the task.
+
+An ask for a stream of a task's events also subscribes to all subtasks. The envelope of a subtask
+contains the *span* of the task that started it, also if other actors are in between. Without a
+subscriber there are no spans and no events.
+"""
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeAlias, final
+from itertools import count
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    Literal,
+    NamedTuple,
+    Protocol,
+    TypeAlias,
+    final,
+)
 
 from typing_extensions import TypeVar
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
     from datetime import datetime
 
     from effactor.agents._task import TaskResult
@@ -82,3 +100,188 @@ class StreamResult(Generic[Out_co]):
 
 StreamItem: TypeAlias = StreamEvent | StreamResult[Out_co]
 """The items of `ref.ask_stream(Task(...))`."""
+
+_make: Final = tuple[Any, ...].__new__
+"""Makes a named tuple of its fields, in half the time that its class needs to sort them out."""
+
+
+class Outlet(Protocol):
+    """Where the items of a streamed ask go; it has room for as many as its sender gave credits for.
+
+    Attributes:
+        follows: Whether its sender wants the events of a task, and not the result alone.
+        generates: Whether the handler sends the items, so that its reply is none.
+        credits: How many more may be sent before one is taken.
+        closed: Whether the sender has left.
+    """
+
+    follows: bool
+    generates: bool
+    credits: int
+    closed: bool
+
+    def push(self, item: Any) -> None:
+        """Send an item, whether there is room or not."""
+        ...
+
+    def room(self) -> Coroutine[Any, Any, None]:
+        """Wait until the subscriber can receive another item, or has left."""
+        ...
+
+
+class Followed(Protocol):
+    """The envelope of a task, as the runtime has it.
+
+    Attributes:
+        trail: The span of the task that caused this message; None without a subscriber.
+    """
+
+    trail: Span | None
+
+    @property
+    def stream(self) -> Outlet | None:
+        """Where the items go that its sender wants one by one; None if it wants a reply."""
+        ...
+
+    @property
+    def time_of_day(self) -> Callable[[], datetime]:
+        """What returns the time of day."""
+        ...
+
+
+def outlet_of(envelope: Followed) -> Outlet | None:
+    """Return where the events of a task go, if its own sender wants any."""
+    outlet = envelope.stream
+    return outlet if outlet is not None and outlet.follows else None
+
+
+class _Follower:
+    """One streamed ask, and those around it that follow the same tasks."""
+
+    __slots__ = ("numbers", "outer", "outlet", "run_id")
+
+    def __init__(self, outlet: Outlet, outer: _Follower | None, run_id: str) -> None:
+        self.outlet: Outlet = outlet
+        self.outer: _Follower | None = outer
+        self.run_id: str = run_id if outer is None else outer.run_id
+        # Shared by all of them, so that an event has the same number for each.
+        self.numbers: count[int] = count(1) if outer is None else outer.numbers
+
+
+@final
+class Span:
+    """A task that is followed, from its start to its end.
+
+    Attributes:
+        task_id: The task's id.
+        agent_path: Path of its agent.
+        follower: Who follows it most closely.
+        envelope: The task's envelope.
+        below: The tasks that it has asked for and that have not ended, in the order of their start.
+    """
+
+    __slots__ = (
+        "_ended",
+        "_now",
+        "_parent",
+        "_parent_path",
+        "_parent_task_id",
+        "agent_path",
+        "below",
+        "envelope",
+        "follower",
+        "task_id",
+    )
+
+    def __init__(self, envelope: Followed, task_id: str, agent_path: str) -> None:
+        """Begin; what the agent asks others from now on belongs to it."""
+        parent, outlet = envelope.trail, outlet_of(envelope)
+        follower: _Follower | None = None if parent is None else parent.follower
+        if outlet is not None:
+            outlet.generates = True
+            follower = _Follower(outlet, follower, task_id)
+        assert follower is not None  # else there is no span
+        self.task_id: str = task_id
+        self.agent_path: str = agent_path
+        self._parent = parent
+        self._parent_task_id = None if parent is None else parent.task_id
+        self._parent_path = None if parent is None else parent.agent_path
+        self._now = envelope.time_of_day
+        self.envelope: Followed = envelope
+        self.follower: _Follower = follower
+        self._ended = False
+        self.below: dict[Span, None] = {}
+        if parent is not None:
+            parent.below[self] = None
+        envelope.trail = self
+
+    def tell(self, kind: TaskEventType, data: Any) -> bool:
+        """Tell all followers at once.
+
+        Returns:
+            Whether there is room for more; else `room` is to be awaited. After the end nothing is
+            told, and there is room.
+        """
+        if self._ended:
+            return True
+        nearest = self.follower
+        fields = (
+            kind,
+            self.task_id,
+            self.agent_path,
+            data,
+            self._parent_task_id,
+            self._parent_path,
+            nearest.run_id,
+            self._now(),
+            next(nearest.numbers),
+        )
+        event = StreamEvent(_make(TaskEvent, fields))
+        has_room = True
+        follower: _Follower | None = nearest
+        while follower is not None:
+            outlet = follower.outlet
+            outlet.push(event)
+            if outlet.credits <= 0:
+                has_room = False
+            follower = follower.outer
+        return has_room
+
+    def end(self, kind: TaskEventType, data: Any) -> bool:
+        """Tell all followers the end, after those of the streams that the task has left."""
+        for span in list(self.below):
+            outlet = span.envelope.stream
+            if outlet is not None and outlet.closed:
+                # It is being interrupted, but may notice this after the last listener has left.
+                for late in reversed(span.all_below()):
+                    late.last("task_cancelled", None)
+        return self.last(kind, data)
+
+    def last(self, kind: TaskEventType, data: Any) -> bool:
+        """Tell all followers the end, and nothing after it; takes and returns what `end` does."""
+        has_room = self.tell(kind, data)
+        self._ended = True
+        if self._parent is None:
+            return True  # only its result follows: an interrupt must not come before that
+        self._parent.below.pop(self, None)
+        return has_room
+
+    def all_below(self) -> list[Span]:
+        """List this task and all below it that have not ended, each before those below it."""
+        found: list[Span] = [self]
+        for span in found:  # which grows
+            found.extend(span.below)
+        return found
+
+    async def room(self) -> None:
+        """Wait until every follower has room, or has left."""
+        follower: _Follower | None = self.follower
+        while follower is not None:
+            await follower.outlet.room()
+            follower = follower.outer
+
+
+CURRENT: Final[ContextVar[Span | None]] = ContextVar("effactor_task", default=None)
+"""The task that an agent's code works on, also in its asyncio tasks; None without a listener.
+
+The context variables are those of the agent, which does one task at a time."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from effactor.agents._answers import INCOMPLETE
+from effactor.agents._chat_completions import INCOMPLETE
 from effactor.errors import ModelFailed
-from effactor.traces._wording import shown
+from effactor.traces._record import shown
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence

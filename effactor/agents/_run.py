@@ -15,12 +15,16 @@ from typing_extensions import TypeVar, override
 from effactor.agents._events import StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
-from effactor_interpreters.runtime.asking.asker import join
+from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.replies import START_OF, Wait, outcome
-from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
-from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
-from effactor_interpreters.runtime.streamed_replies.early_exit import Iterated, Loop, on_its_thread
+from effactor_interpreters.runtime.scheduling.states import stopped_error
+from effactor_interpreters.runtime.streamed_replies.consumer import (
+    Iterated,
+    Loop,
+    ask_stream,
+    on_its_thread,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -16,7 +16,7 @@ from effactor.agents._agent import AgentActor, check_agent
 from effactor.agents._run import AgentRun
 from effactor.agents._task import Task
 from effactor.flow._arguments import a_flow, a_function
-from effactor.programs._arguments import check_spawn
+from effactor.programs._operation import check_spawn
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     from effactor.actors._actor import Actor
     from effactor.actors._ref import ActorRef
-    from effactor.actors._shutdown import ShutdownMode
     from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._stopping import ShutdownMode
     from effactor.agents._card import AgentCard
     from effactor.agents._task import Assignment
     from effactor.flow._flow import Flow

@@ -11,9 +11,8 @@ import click
 from typing_extensions import TypeVar
 
 import effactor.cli._console as console
-from effactor.cli._exit_status import FINE, FOUND
+from effactor.cli._console import FINE, FOUND, WrongInput
 from effactor.cli._targets import load_module
-from effactor.cli._wrong_input import WrongInput
 from effactor.errors import BadFlow
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry

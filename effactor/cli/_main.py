@@ -10,7 +10,7 @@ import click
 from typing_extensions import override
 
 import effactor.cli._console as console
-from effactor.cli._exit_status import FINE, FOUND, INTERRUPTED, WRONG_INPUT
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WRONG_INPUT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -109,7 +109,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         console.error("effactor: interrupted")
         return INTERRUPTED
     except Exception as error:
-        from effactor.cli._tracebacks import useful
+        from effactor.cli._console import useful
 
         console.error(useful(error))
         return FOUND

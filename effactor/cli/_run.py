@@ -1,28 +1,157 @@
-"""`effactor run`: run a program on asyncio, and print its result or count its outcomes."""
+"""`effactor run` and `effactor dry-run`: run a program, or show what it would do."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+import os
+import stat
+import sys
 import time
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
 import click
+from rich import box
+from rich.table import Table
+from rich.text import Text
 
 import effactor.cli._console as console
-from effactor.cli._exit_status import FINE, FOUND, INTERRUPTED
-from effactor.cli._input import Lines
-from effactor.cli._log import level_option, show_log
-from effactor.cli._programs import check_runnable, perform
-from effactor.cli._progress import progress
-from effactor.cli._summary import Outcomes
-from effactor.cli._targets import Target, load
-from effactor.cli._tracebacks import useful
-from effactor.traces._as_json import jsonable
+from effactor._quoting import printable
+from effactor.cli._console import (
+    FINE,
+    FOUND,
+    INTERRUPTED,
+    WrongInput,
+    level_option,
+    progress,
+    show_log,
+    useful,
+)
+from effactor.cli._targets import Target, check_runnable, load, nearest, perform, program_of
+from effactor.errors import Livelock, MissingAnswer
+from effactor.programs._exits import Died
+from effactor.traces._formats import jsonable
+from effactor_interpreters.dry_run.interpreter import dry_run as draw
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Iterator
+
+    from rich.console import RenderableType
+
+    from effactor.traces._trace import Trace
+
+
+class Lines:
+    """The lines of a text, without their ends; sized, and iterable more than once.
+
+    A file is read again each time, so that it may be larger than the memory.
+    """
+
+    def __init__(self, path: str) -> None:
+        """Read and check all lines once.
+
+        Args:
+            path: A file in UTF-8; `-` is the standard input.
+        """
+        self._path = path
+        self._kept: list[str] | None = None
+        try:
+            if path == "-":
+                if sys.stdin is None:  # a shell may close it: `effactor ... <&-`
+                    raise WrongInput("cannot read -: the standard input is closed")
+                self._kept = list(_decoded(path, sys.stdin.buffer))
+            elif not stat.S_ISREG(os.stat(path).st_mode):  # noqa: PTH116 - "-" is no Path
+                # A pipe can be read only once.
+                self._kept = list(self._read())
+            self._count = sum(1 for _ in self)
+        except FileNotFoundError:
+            folder = Path(path).parent
+            known = os.listdir(folder) if folder.is_dir() else []  # noqa: PTH208 - names
+            raise WrongInput(f"there is no file {path}{nearest(Path(path).name, known)}") from None
+        except OSError as error:
+            raise WrongInput(f"cannot read {path}: {error.strerror}") from None
+
+    def __len__(self) -> int:
+        """Count the lines."""
+        return self._count
+
+    def __iter__(self) -> Iterator[str]:
+        """Go through the lines in order."""
+        return self._read() if self._kept is None else iter(self._kept)
+
+    def _read(self) -> Iterator[str]:
+        with open(self._path, "rb") as file:  # noqa: PTH123 - see above
+            yield from _decoded(self._path, file)
+
+
+def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
+    for number, line in enumerate(lines, 1):
+        try:
+            text = line.decode("utf-8-sig" if number == 1 else "utf-8")
+        except UnicodeDecodeError as error:
+            raise WrongInput(f"{path}, line {number}: not UTF-8 (byte {error.start + 1})") from None
+        yield text.removesuffix("\n").removesuffix("\r")
+
+
+_NOTES: Final = 8  # of one label, in the table
+
+
+class Outcomes:
+    """Counts outcomes.
+
+    Attributes:
+        total: How many there were.
+        counts: How many of each label, in the order of their first.
+        notes: Their notes that are not empty, by label.
+    """
+
+    def __init__(self) -> None:
+        self.total: int = 0
+        self.counts: dict[str, int] = {}
+        self.notes: dict[str, list[str]] = {}
+
+    def count(self, label: str, note: str) -> None:
+        """Count one.
+
+        Args:
+            note: What else there is to say; empty for nothing.
+        """
+        self.total += 1
+        self.counts[label] = self.counts.get(label, 0) + 1
+        if note:
+            self.notes.setdefault(label, []).append(note)
+
+    def in_words(self) -> str:
+        """Say it in one line."""
+        return ", ".join(f"{count:,} {label}" for label, count in self._ranked())
+
+    def as_json(self) -> dict[str, Any]:
+        """Say it as plain data."""
+        return {"total": self.total, "outcomes": dict(self._ranked()), "notes": self.notes}
+
+    def table(self, seconds: float) -> RenderableType:
+        """Say it as a table, most frequent label first.
+
+        Returns:
+            The table; the first few notes of each label.
+        """
+        table = Table(box=box.SIMPLE, show_header=False, show_footer=True, pad_edge=False)
+        rate = f" ({self.total / seconds:,.0f}/s)" if seconds > 0 else ""
+        table.add_column(justify="right", style="bold", footer=f"{self.total:,}")
+        table.add_column(footer=f"in {seconds:.2f} s{rate}")
+        table.add_column(overflow="fold", style="dim")
+        for label, count in self._ranked():
+            notes = self.notes.get(label, [])
+            shown = notes[:_NOTES]
+            if len(notes) > _NOTES:
+                shown.append(f"... and {len(notes) - _NOTES:,} more")
+            table.add_row(f"{count:,}", Text(printable(label)), Text(printable("\n".join(shown))))
+        return table
+
+    def _ranked(self) -> list[tuple[str, int]]:
+        return sorted(self.counts.items(), key=lambda item: -item[1])
 
 
 @click.command
@@ -95,3 +224,63 @@ def _say_how_far(outcomes: Outcomes, lines: Lines | None, what: str) -> None:
         done = f": {outcomes.in_words()}" if outcomes.total else ""
         what = f"{what} after {outcomes.total:,}{of}{done}"
     console.error(f"effactor: {what}")
+
+
+_FORMATS: Final[dict[str, Callable[[Trace], str]]] = {
+    "text": lambda trace: trace.to_text(),
+    "mermaid": lambda trace: trace.to_mermaid(),
+    "json": lambda trace: trace.to_json(),
+}
+
+
+@click.command("dry-run")
+@click.argument("target", metavar="MODULE:NAME")
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice(list(_FORMATS)),
+    default="text",
+    show_default=True,
+    help="Output format: a tree, a Mermaid sequence diagram, or all details as JSON.",
+)
+@click.option(
+    "--answers",
+    metavar="[MODULE:]NAME",
+    help="A dict of replies: from messages, or message types, to the reply.",
+)
+def dry_run(target: str, form: str, answers: str | None) -> int:
+    """Show what a program would do, without running it.
+
+    NAME is a program, or a function without arguments that returns a program. Replies come from
+    --answers. Without it, a reply is the zero value of its type.
+
+    \b
+    effactor dry-run shop:checkout_one
+    effactor dry-run shop:checkout_one --answers declining --format mermaid
+
+    Exit status 1 means that the program raised an exception or did not end.
+    """  # noqa: D301 - \b is click's mark for lines to keep
+    found = load(target)
+    stubs = None
+    if answers is not None:
+        stubs = load(answers if ":" in answers else f"{found.module}:{answers}").value
+    try:
+        trace = _drawn(found, stubs)
+    except (Livelock, SystemExit) as error:
+        console.error(useful(error))
+        return FOUND
+    console.document(_FORMATS[form](trace))
+    if isinstance(trace.outcome, Died):
+        console.error(useful(trace.outcome.defect))
+        return FOUND
+    return FINE
+
+
+def _drawn(target: Target, stubs: Any) -> Trace:
+    program = program_of(target)
+    try:
+        return draw(program, answers=stubs)
+    except MissingAnswer as error:
+        raise WrongInput(f"{error}; on the command line, --answers names this mapping") from None
+    except TypeError as error:  # about the answers: what the program raises is in the trace
+        raise WrongInput(str(error)) from None

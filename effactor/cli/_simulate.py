@@ -1,10 +1,16 @@
-"""`effactor simulate`: try many schedules of a scenario, and print the verdict."""
+"""`effactor simulate` and `effactor replay`: try many schedules, or one again.
+
+The text is what stands between the parentheses of `Faults(...)`, where a kind alone stands for
+`kind=True`: `2, crash, drop='/account'`. What cannot be written so is a value in a module.
+"""
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import time as clock
+from inspect import signature
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,16 +18,16 @@ import click
 from rich.text import Text
 
 import effactor.cli._console as console
-from effactor._printable import printable
-from effactor.cli._exit_status import FINE, FOUND, INTERRUPTED
-from effactor.cli._faults import faults_of
-from effactor.cli._programs import check_scenario
-from effactor.cli._progress import progress
-from effactor.cli._targets import load
-from effactor.cli._wrong_input import WrongInput
+from effactor._quoting import printable, quoted
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, progress, useful
+from effactor.cli._targets import check_scenario, load, nearest
+from effactor.errors import BadToken, Violation
+from effactor.faults._budget import Faults
 from effactor_interpreters.simulation.choices.conditions import Conditions, check_reduction
-from effactor_interpreters.simulation.events.ordering import ORDERS
+from effactor_interpreters.simulation.events.in_flight import ORDERS
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
+from effactor_interpreters.simulation.exploration.replay import replay as run_again
+from effactor_interpreters.simulation.reports.diagram import sequence
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.strategies import STRATEGIES, strategy_of
 
@@ -29,7 +35,60 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.events.in_flight import Order
+    from effactor_interpreters.simulation.scenario.run import Run
+
+
+_KNOWN = tuple(signature(Faults).parameters)
+_TARGET = re.compile(r"[\w.]+:[\w.]+")
+
+
+def faults_of(text: str) -> Faults:
+    """Read what may go wrong."""
+    if _TARGET.fullmatch(text):
+        value = load(text).value
+        if not isinstance(value, Faults):
+            raise WrongInput(f"--faults: {text} must be a Faults object, got {quoted(value)}")
+        return value
+    try:
+        budget, kinds = _read(text)
+        for kind in kinds:
+            if kind not in _KNOWN:
+                raise ValueError(f"there is no fault {kind!r}{nearest(kind, _KNOWN)}")
+        return Faults(*budget, **kinds)
+    except (SyntaxError, TypeError, ValueError) as error:
+        said = error.msg if isinstance(error, SyntaxError) else str(error)
+        raise WrongInput(
+            f"--faults {text!r}: {said}; write it as in --faults \"2, crash, drop='/account'\""
+        ) from None
+
+
+def _read(text: str) -> tuple[list[Any], dict[str, Any]]:
+    call = ast.parse(f"Faults({text})", mode="eval").body
+    if not isinstance(call, ast.Call) or not isinstance(call.func, ast.Name):
+        raise ValueError(  # noqa: TRY004 - it is the text that is wrong
+            "there is a closing parenthesis without an opening one"
+        )
+    budget: list[Any] = []
+    kinds: dict[str, Any] = {}
+    for argument in call.args:
+        if isinstance(argument, ast.Name):
+            kinds[argument.id] = True
+        else:
+            budget.append(_value(argument))
+    for keyword in call.keywords:
+        kinds[str(keyword.arg)] = _value(keyword.value)
+    return budget, kinds
+
+
+def _value(node: ast.expr) -> Any:
+    try:
+        return ast.literal_eval(node)
+    except ValueError:
+        said = ast.unparse(node)
+        raise ValueError(
+            f"{said} must be a number, or a text in quotes such as '/account'"
+        ) from None
 
 
 def _a_strategy(_context: click.Context, _option: click.Parameter, name: str) -> str:
@@ -284,3 +343,69 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
             "trace": json.loads(failure.trace.to_json(indent=None)),
         }
     return document
+
+
+@click.command
+@click.argument("target", metavar="MODULE:SCENARIO")
+@click.argument("token")
+@click.option("--guided", is_flag=True, help="Find the same events although the code has changed.")
+@click.option("--trace", "everything", is_flag=True, help="Print the complete trace.")
+@click.option("--json", "as_json", is_flag=True, help="Print the run as JSON.")
+def replay(target: str, token: str, *, guided: bool, everything: bool, as_json: bool) -> int:
+    """Replay a failure from its token.
+
+    \b
+    effactor replay shop:oversells TOKEN
+    effactor replay shop:oversells TOKEN --trace
+
+    Exit status 1 means that the scenario failed again.
+    """  # noqa: D301 - \b is click's mark for lines to keep
+    found = load(target)
+    check_scenario(found)
+    try:
+        run = run_again(found.value, token, mode="guided" if guided else "strict")
+    except BadToken as error:
+        raise WrongInput(_with_options(str(error))) from None
+    if as_json:
+        console.text(json.dumps(_run_as_json(target, run), indent=2))
+    else:
+        console.text("\n".join(_story(target, run, everything=everything)))
+    return FINE if run.ok else FOUND
+
+
+def _with_options(advice: str) -> str:
+    """Name the option of this command where an error names the argument of `replay`."""
+    return re.sub(r'mode="guided"( \(effactor replay --guided\))?', "--guided", advice)
+
+
+def _story(target: str, run: Run[Any], *, everything: bool) -> list[str]:
+    error = run.error
+    if error is None:
+        ending, lines = "no failure", [f"{target}: no failure in this schedule"]
+    else:
+        ending = _with_options(f"{type(error).__name__}: {error}".rstrip(": "))
+        # A violation is found between two lines of the user's, so it has no place.
+        lines = [ending if isinstance(error, Violation) else _with_options(useful(error))]
+    lines.append("")
+    if everything:
+        lines += run.trace.to_text().splitlines()
+    else:
+        marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")
+        lines += [f"  {line}".rstrip() for line in sequence(run.trace, marks, ending)]
+    return [*lines, "", f"  {run.steps:,} steps, digest {run.digest}"]
+
+
+def _run_as_json(target: str, run: Run[Any]) -> dict[str, Any]:
+    error = run.error
+    return {
+        "target": target,
+        "ok": run.ok,
+        "error": None
+        if error is None
+        else {"type": type(error).__name__, "message": _with_options(str(error))},
+        "token": run.token,
+        "steps": run.steps,
+        "digest": run.digest,
+        "deviations": list(run.deviations),
+        "trace": json.loads(run.trace.to_json(indent=None)),
+    }

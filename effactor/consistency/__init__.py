@@ -5,11 +5,9 @@ So it works for histories from the simulator, from tests on a live system, and f
 """
 
 from effactor.consistency import models
-from effactor.consistency._diagram import diagram
 from effactor.consistency._history import History, RecordedOperation
-from effactor.consistency._linearizability import Linearizability, linearizable
+from effactor.consistency._linearizability import Linearizability, Report, diagram, linearizable
 from effactor.consistency._model import ANYTHING, IfTold, Model
-from effactor.consistency._report import Report
 from effactor.consistency._search import DeadEnd
 
 __all__ = [

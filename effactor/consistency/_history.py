@@ -1,4 +1,7 @@
-"""`History`: records the operations of clients, with their start, end and result.
+"""`History`: records the operations of clients, with their start, end and outcome.
+
+A wrong `fail` would cause false violations. So an uncertain outcome counts as unknown (Jepsen's
+`info`).
 
 The order of the records is the real-time order: an operation that ended before another
 began precedes it. So it holds in the simulator too, where virtual time may stand still.
@@ -8,22 +11,33 @@ The four kinds of records are Jepsen's: invoke, ok, fail, info.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
+from returns.result import Success
 from typing_extensions import TypeVar, override
 
-import effactor.consistency._recording as recording
 from effactor._quoting import quoted
-from effactor.consistency._outcomes import of_ask
-from effactor.errors import is_one_of
+from effactor.actors._message import declared
+from effactor.errors import (
+    ActorStopped,
+    AskFailed,
+    MailboxFull,
+    MessageDropped,
+    Unhandled,
+    is_one_of,
+)
+from effactor.programs._conversions import from_result
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_now
+from effactor.programs._lifecycle import free_self
+from effactor.programs._sending import free_ask
+from effactor.programs._structure import a_program
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
 
     from effactor.actors._message import Query
     from effactor.actors._ref import ActorRef
-    from effactor.consistency._outcomes import Outcome
-    from effactor.errors import AskFailed
     from effactor.programs._program import Program
 
 A = TypeVar("A")
@@ -31,6 +45,111 @@ E = TypeVar("E")
 F = TypeVar("F")
 M = TypeVar("M")
 R = TypeVar("R")
+
+Outcome = Literal["ok", "fail", "info"]
+
+
+def of_ask(error: object, ref: ActorRef[Any], message: object) -> Outcome:
+    """Tell how an ask ended that did not end with a reply.
+
+    Returns:
+        `"ok"` for a failure that the message declares, which is a reply; `"fail"` if the
+        message was certainly not handled; else `"info"`.
+    """
+    if isinstance(error, AskFailed):
+        return "fail" if _never_handled(error, ref, message) else "info"
+    # An actor that crashed raises its own exception to those who `await ref.ask(...)`.
+    return "ok" if is_one_of(error, declared(type(message)).failures) else "info"
+
+
+def _never_handled(error: AskFailed, ref: ActorRef[Any], message: object) -> bool:
+    match error:
+        case Unhandled() | MailboxFull() | MessageDropped():
+            about = error.message
+        case ActorStopped(delivered=False):
+            about = error.message
+        case _:
+            return False
+    # The error may be that of an ask which the handler made, half-way through.
+    return error.target.endswith(ref.path) and (about is message or about == message)
+
+
+Classes = tuple[type[Any], ...]
+
+
+def asking(
+    history: History,
+    ref: ActorRef[Any],
+    message: Any,
+    operation: Any,
+    client: str | None,
+    timeout: float | None,
+    no_effect: Classes,
+) -> Program[Any, Any]:
+    """Make the program of `History.free_ask`."""
+    ask = free_ask(ref, message, timeout=timeout)
+    recorded = message if operation is None else operation
+    return _recorded(history, recorded, ask, client, _AskOutcome(ref, message, no_effect))
+
+
+def running(
+    history: History,
+    operation: Any,
+    source: Program[Any, Any, Any],
+    client: str | None,
+    no_effect: Classes,
+) -> Program[Any, Any, Any]:
+    """Make the program of `History.free_record`."""
+    source = a_program("history.free_record", "program", source)
+    return _recorded(history, operation, source, client, _RunOutcome(no_effect))
+
+
+@program
+def _recorded(
+    history: History,
+    operation: Any,
+    source: Program[Any, Any, Any],
+    client: str | None,
+    outcome_of: Callable[[object], Outcome],
+) -> Do[Any, Any, Any]:
+    if client is None:
+        client = (yield from free_self()).path
+    begin = yield from free_now()
+    # A defect or an interrupt leaves the operation pending, which is what is known then.
+    number = history.invoke(operation, client=client, at=begin.timestamp())
+    result = yield from source.attempt()
+    end = (yield from free_now()).timestamp()
+    if isinstance(result, Success):
+        history.ok(number, result.unwrap(), at=end)
+    else:
+        error = result.failure()
+        history.end(outcome_of(error), number, error, at=end)
+    return (yield from from_result(result))
+
+
+# Values, so that programs of equal operations are equal.
+@dataclass(frozen=True, slots=True)
+class _AskOutcome:
+    """What a failure of an ask says about the operation."""
+
+    ref: ActorRef[Any]
+    message: Any
+    no_effect: Classes
+
+    def __call__(self, error: object) -> Outcome:
+        if is_one_of(error, self.no_effect):
+            return "fail"
+        return of_ask(error, self.ref, self.message)
+
+
+@dataclass(frozen=True, slots=True)
+class _RunOutcome:
+    """What a failure of a program says about the operation."""
+
+    no_effect: Classes
+
+    def __call__(self, error: object) -> Outcome:
+        return "fail" if is_one_of(error, self.no_effect) else "info"
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,7 +365,7 @@ class History:
         Returns:
             A program with the same result as `free_ask`.
         """
-        return recording.asking(self, ref, message, operation, client, timeout, no_effect)
+        return asking(self, ref, message, operation, client, timeout, no_effect)
 
     def free_record(
         self,
@@ -269,7 +388,7 @@ class History:
         Returns:
             A program that ends as *program* does.
         """
-        return recording.running(self, operation, program, client, no_effect)
+        return running(self, operation, program, client, no_effect)
 
     # ------------------------------------------------------------ in async code
 

@@ -1,4 +1,4 @@
-"""Check whether a history is linearizable.
+"""Check whether a history is linearizable, and report why it is not.
 
 It is linearizable if each operation seems to take effect at one moment between its start and its
 end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990.
@@ -7,23 +7,144 @@ end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, Literal, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
-from effactor.consistency._diagram import diagram, duration
+from effactor.consistency._history import History, RecordedOperation
 from effactor.consistency._model import Model, check_hashable
-from effactor.consistency._operations import operations_of
-from effactor.consistency._report import Report, Verdict
 from effactor.consistency._search import DeadEnd, Found, search
+from effactor.errors import Undecided
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Sequence
+    from collections.abc import Hashable, Iterable, Mapping, Sequence
 
-    from effactor.consistency._history import History, RecordedOperation
     from effactor.consistency._model import Partition
+
+
+def operations_of(
+    where: str, history: History | Iterable[RecordedOperation]
+) -> list[RecordedOperation]:
+    """List the operations that may have taken effect, in order of beginning."""
+    given: Any = history
+    if isinstance(given, History):
+        return [o for o in given.operations if o.outcome != "fail"]
+    try:
+        operations: list[Any] = list(given)
+    except TypeError:
+        operations = [given]
+    numbers: set[int] = set()
+    for operation in operations:
+        if not isinstance(operation, RecordedOperation):
+            raise TypeError(
+                f"{where}: history must be a History or operations, got {quoted(operation)}"
+            )
+        if operation.outcome == "ok" and (operation.end is None or operation.end < operation.begin):
+            raise ValueError(
+                f"{where}: operation {operation.number} ends before it begins: {quoted(operation)}"
+            )
+        if operation.number in numbers:
+            raise ValueError(f"{where}: two operations have the number {operation.number}")
+        numbers.add(operation.number)
+    return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)
+
+
+Verdict = Literal["ok", "violated", "unknown"]
+
+
+@dataclass(frozen=True)
+class Report:
+    """The result of a check.
+
+    `bool(report)` is True for the verdict `"ok"` and False for `"violated"`. For `"unknown"` it
+    raises `Undecided`.
+
+    Attributes:
+        verdict: `"ok"`, `"violated"`, or `"unknown"` if the limit was reached first.
+        operations: The number of checked operations, without failed ones.
+        configurations: The number of explored configurations.
+        limit: The maximum number of configurations.
+    """
+
+    verdict: Verdict
+    operations: int
+    configurations: int
+    limit: int
+
+    @property
+    def ok(self) -> bool:
+        """Whether the verdict is `"ok"`."""
+        return self.verdict == "ok"
+
+    def __bool__(self) -> bool:
+        if self.verdict == "unknown":
+            raise Undecided(self.operations, self.limit)
+        return self.verdict == "ok"
+
+
+_DIAGRAM_WIDTH: Final = 48
+_LABEL: Final = 34
+_NAME: Final = 16
+
+
+def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | None = None) -> str:
+    """Draw operations as lines from their beginning to their end.
+
+    Time is the order of the records: columns are not to scale. An operation of unknown
+    outcome goes on to the right-hand side, because it may take effect at any time.
+
+    Args:
+        operations: What to draw, at most a screenful.
+        notes: Words to put behind some, by number of the operation.
+
+    Returns:
+        The lines.
+    """
+    notes = notes or {}
+    rows = sorted(operations, key=lambda operation: operation.begin)
+    times = sorted(
+        {row.begin for row in rows}
+        | {row.end for row in rows if row.end is not None and row.outcome == "ok"}
+    )
+    last = len(times)
+    step = max(1, min(4, _DIAGRAM_WIDTH // max(1, last)))
+    column = {time: place * step for place, time in enumerate(times)}
+    name = max((len(_cut(row.client, _NAME)) for row in rows), default=0)
+    label = max((len(_cut(str(row), _LABEL)) for row in rows), default=0)
+    lines: list[str] = []
+    for row in rows:
+        begin = column[row.begin]
+        if row.outcome == "ok" and row.end is not None:
+            bar = "├" + "─" * (column[row.end] - begin - 1) + "┤"
+        else:
+            bar = "├" + "╌" * (last * step - begin - 1)
+        drawn = f"{_cut(row.client, _NAME):<{name}}  {_cut(str(row), _LABEL):<{label}}  "
+        drawn += " " * begin + bar
+        note = notes.get(row.number)
+        if note:
+            drawn = f"{drawn:<{name + label + 4 + last * step}}  {note}"
+        lines.append(drawn.strip() if not name else drawn.rstrip())
+    return "\n".join(lines)
+
+
+def _cut(text: str, length: int) -> str:
+    return text if len(text) <= length else text[: length - 3] + "..."
+
+
+def duration(operation: RecordedOperation) -> str:
+    """Return the duration of an operation as text, if it is known.
+
+    Returns:
+        Such as ` (0.5 s)`; empty if it is not known, or took no time.
+    """
+    if operation.began_at is None or operation.ended_at is None:
+        return ""
+    if operation.began_at == operation.ended_at:
+        return ""
+    return f" ({operation.ended_at - operation.began_at:g} s)"
+
 
 LIMIT: Final = 1_000_000
 

@@ -5,19 +5,54 @@ Concurrent ML calls it an ivar.
 
 from __future__ import annotations
 
-from typing import Any, ClassVar, Generic, Never, final
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, final
 
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
-from effactor.coordination._deferred_rules import DeferredRules
-from effactor.coordination._handle import Handle
+from effactor.coordination._handle import Handle, WaitQueue
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import A_co, E_co, Program
 
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+W = TypeVar("W")
 A = TypeVar("A")
 E = TypeVar("E", default=Never)
+
+
+class DeferredRules(Generic[W]):
+    """The state of a deferred, and the waiting programs.
+
+    Attributes:
+        outcome: How it was completed; None before.
+        waiting: Who waits for that.
+    """
+
+    __slots__ = ("outcome", "waiting")
+
+    def __init__(self) -> None:
+        self.outcome: Succeeded[Any] | FailedWith[Any] | None = None
+        self.waiting: WaitQueue[W, None] = WaitQueue()
+
+    def complete(self, outcome: Succeeded[Any] | FailedWith[Any]) -> bool:
+        """Complete it, unless it was completed before."""
+        if self.outcome is not None:
+            return False
+        self.outcome = outcome
+        return True
+
+    def lines(self) -> tuple[WaitQueue[W, Any], ...]:
+        """List the lines of those who wait."""
+        return (self.waiting,)
+
+    def settle(self) -> Iterator[tuple[W, Any]]:
+        """Take out who can be served now."""
+        while self.outcome is not None and self.waiting:
+            waiter, _ = self.waiting.pop()
+            yield waiter, self.outcome
 
 
 @final

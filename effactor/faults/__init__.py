@@ -4,7 +4,13 @@ Pass `Faults` to `explore` or `simulate`. Each function plans a single fault: `F
 plan=(faults.crash("/payment", before_event=3),))`.
 """
 
-from effactor.faults._budget import Faults
+from effactor.faults._budget import (
+    Faults,
+    Situation,
+    at_least_one_copy,
+    eventually_heals,
+    minority_of,
+)
 from effactor.faults._fault import Fault
 from effactor.faults._plan import (
     buggify,
@@ -21,7 +27,6 @@ from effactor.faults._plan import (
     restart,
     slow,
 )
-from effactor.faults._recoverable import Situation, at_least_one_copy, eventually_heals, minority_of
 
 __all__ = [
     "Fault",

@@ -1,10 +1,11 @@
-"""`Fault`: one planned fault, with its target, time and duration."""
+"""`Fault`: one planned fault, with its target, time and duration, and their checks."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, get_args
 
+from effactor._arguments import count, number
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 
@@ -86,3 +87,77 @@ def path_of(where: str, actor: object) -> str:
 def called(function: Any) -> str:
     """Name a function of `free_call`, equal in every process."""
     return str(getattr(function, "__qualname__", None) or type(function).__qualname__)
+
+
+def anchor_of(where: str, target: str, **when: float | None) -> Anchor:
+    """Read when a fault happens, of which one argument must tell."""
+    given = [(name, value) for name, value in when.items() if value is not None]
+    if len(given) != 1:
+        raise ValueError(
+            f"{where}: set exactly one of {', '.join(f'{name}=' for name in when)}, "
+            f"got {len(given) or 'none'}"
+        )
+    [(name, value)] = given
+    if name == "at":
+        return Anchor("", "time", round(number(where, name, value) * 1e9))
+    place: Any = name.replace("_", " ")
+    return Anchor("" if name == "call" else target, place, count(where, name, value))
+
+
+def lasting_of(where: str, lasting: float | None) -> float | None:
+    """Check how long a fault lasts; None is for ever."""
+    return None if lasting is None else float(number(where, "lasting", lasting, above=True))
+
+
+_MOST: Final = 1e9
+"""Seconds, some 30 years; and how often as slow. No date is too late for Python then."""
+
+
+def check_clock(where: str, skew: object, drift: object) -> None:
+    """Check the skew and the drift of a clock."""
+    for name, number in (("skew", skew), ("drift", drift)):
+        if (
+            isinstance(number, bool)
+            or not isinstance(number, int | float)
+            or not abs(number) <= _MOST
+        ):
+            raise ValueError(
+                f"{where}: {name} must be a number from {-_MOST:g} to {_MOST:g}, got "
+                f"{quoted(number)}"
+            )
+    if isinstance(drift, int | float) and drift <= -1:
+        raise ValueError(
+            f"{where}: drift must be > -1, or time would run backwards, got {quoted(drift)}"
+        )
+    if not skew and not drift:
+        raise ValueError(f"{where}: set skew= in seconds, or drift= as a fraction")
+
+
+ONE_WAY: Final = ">"
+BOTH_WAYS: Final = "|"
+
+
+def sides_of(where: str, sides: tuple[Any, ...], *, one_way: bool) -> str:
+    """Write down who cannot reach whom."""
+    groups: list[str] = []
+    for side in sides:
+        if isinstance(side, str) and side != "*":
+            raise TypeError(
+                f"{where}: each side is a list of actors, as in [{quoted(side)}], got "
+                f"{quoted(side)}"
+            )
+        if isinstance(side, ActorRef):
+            raise TypeError(f"{where}: each side is a list of actors, as in [ref], got one actor")
+        paths = ["*" if actor == "*" else path_of(where, actor) for actor in side]
+        if not paths:
+            raise ValueError(f"{where}: a side must not be empty")
+        groups.append(" ".join(paths))
+    if len(groups) < 2:  # noqa: PLR2004
+        raise ValueError(
+            f"{where}: expected two or more sides, as in (['/a'], ['/b']), got {len(groups)}"
+        )
+    named = [path for group in groups for path in group.split(" ")]
+    twice = next((path for path in named if named.count(path) > 1), None)
+    if twice is not None:
+        raise ValueError(f"{where}: {twice} cannot be on two sides")
+    return f" {ONE_WAY if one_way else BOTH_WAYS} ".join(groups)

@@ -9,10 +9,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
-from effactor.faults._clocks import check_clock
-from effactor.faults._fault import LASTING, OUTCOMES, Fault, Kind, Outcome, Where, called, path_of
-from effactor.faults._fault_times import anchor_of, lasting_of
-from effactor.faults._sides import sides_of
+from effactor.faults._fault import (
+    LASTING,
+    OUTCOMES,
+    Fault,
+    Kind,
+    Outcome,
+    Where,
+    anchor_of,
+    called,
+    check_clock,
+    lasting_of,
+    path_of,
+    sides_of,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,11 +9,16 @@ from effactor.flow._flow import Flow
 from effactor._lazy import public_names
 from effactor.errors import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._checking import Problem, check
-from effactor.flow._concurrency import broadcast, first_success, race, zip_all
-from effactor.flow._loop_steps import Continue, Done
-from effactor.flow._loops import loop, loop_with_state
-from effactor.flow._quorum import QuorumResult, at_least
-from effactor.flow._sources import agent, pure
+from effactor.flow._concurrency import (
+    QuorumResult,
+    at_least,
+    broadcast,
+    first_success,
+    race,
+    zip_all,
+)
+from effactor.flow._loops import agent, loop, loop_with_state, pure
+from effactor.flow._nodes import Continue, Done
 
 if TYPE_CHECKING:
     from effactor.flow._mermaid import to_mermaid

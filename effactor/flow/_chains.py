@@ -1,4 +1,4 @@
-"""Go through a flow: the chain of its steps, and the flows inside each step.
+"""Go through a flow: its name, the chain of its steps, and the flows inside each step.
 
 All that writes, checks or draws flows does it by these functions. Places are named as in
 written flows: `flow[2].guard[1]` is the second step of the flow in a `guard`.
@@ -7,10 +7,12 @@ written flows: `flow[2].guard[1]` is the second step of the flow in a `guard`.
 from __future__ import annotations
 
 import re
-from typing import Any
+from typing import Any, Final
 
+import effactor.flow._nodes as nodes
 from effactor.flow._arguments import is_flow
 from effactor.flow._step_table import fields_of
+from effactor.programs._names import name_of_function
 
 
 def before(node: Any) -> Any:
@@ -75,3 +77,21 @@ def as_read(problem: str) -> list[tuple[bool, int, str]]:
         (part.isdigit(), int(part) if part.isdigit() else 0, part)
         for part in re.split(r"[.\[\]]+", place)
     ]
+
+
+_DEPTH: Final = 100  # names are made often, and a flow may be thousands of nodes deep
+
+
+def name_of(flow: Any) -> str:
+    """Return the name of a flow, from its first step."""
+    begins = flow
+    for _ in range(_DEPTH):
+        inner = before(begins) or getattr(begins, "body", None)
+        if inner is None:
+            break
+        begins = inner
+    if isinstance(begins, nodes.Agent):
+        return f"the flow from {name_of_function(begins.agent)}"
+    if isinstance(begins, nodes.Pure):
+        return f"the flow from {name_of_function(begins.function)}"
+    return f"the flow from {type(begins).__name__}"

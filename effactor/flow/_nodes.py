@@ -1,4 +1,4 @@
-"""The nodes of flows: a class for each way to combine agents.
+"""The nodes of flows, a class for each way to combine agents, and the results of a loop's body.
 
 Nodes only keep what they are given; the functions and methods that make them check it. The
 names of their fields are those of the written forms, except that an agent's `timeout` is its
@@ -8,7 +8,9 @@ names of their fields are those of the written forms, except that an agent's `ti
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, Generic, final
+
+from typing_extensions import TypeVar
 
 from effactor.flow._flow import Flow, I_contra, O_co
 
@@ -17,6 +19,34 @@ if TYPE_CHECKING:
 
     from effactor.actors._actor import Actor
     from effactor.schedules._schedule import Schedule
+
+A_co = TypeVar("A_co", covariant=True)
+
+
+# Not slots: in Python 3.11 `Done[int](...)` fails for frozen generics with slots.
+@final
+@dataclass(frozen=True)
+class Continue(Generic[A_co]):
+    """The result of a loop's body that starts the next round.
+
+    Attributes:
+        value: The input of the next round.
+    """
+
+    value: A_co
+
+
+@final
+@dataclass(frozen=True)
+class Done(Generic[A_co]):
+    """The result of a loop's body that ends the loop.
+
+    Attributes:
+        value: The loop's output.
+    """
+
+    value: A_co
+
 
 # The types between two nodes are existential, which Python cannot spell: hence Any.
 

@@ -2,8 +2,11 @@
 
 Give middleware to `spawn`::
 
-    from effactor import Actor, ActorSystem, recurs
-    from effactor.middleware import LoggingMiddleware, RetryMiddleware
+    from effactor.actors._actor import Actor
+    from effactor.schedules._basic import recurs
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor.middleware._observing import LoggingMiddleware
+    from effactor.middleware._retry import RetryMiddleware
 
     async def main() -> None:
         async with ActorSystem("shop") as system:
@@ -19,11 +22,9 @@ Give middleware to `spawn`::
 To write your own, use `Middleware`, `MiddlewareContext` and `Next` of `effactor.actors`.
 """
 
-from effactor.middleware._message_log import LoggingMiddleware
+from effactor.middleware._observing import LoggingMiddleware, Timing, TimingMiddleware
 from effactor.middleware._rate_limit import RateLimitMiddleware
-from effactor.middleware._retry import RetryMiddleware
-from effactor.middleware._skip_repeats import SkipRepeats
-from effactor.middleware._timing import Timing, TimingMiddleware
+from effactor.middleware._retry import RetryMiddleware, SkipRepeats
 
 __all__ = [
     "LoggingMiddleware",

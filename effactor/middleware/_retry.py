@@ -1,10 +1,11 @@
-"""`RetryMiddleware`: retry a failed handler, and handle repeated requests only once."""
+"""`RetryMiddleware` and `SkipRepeats`: retry a handler, and handle repeats only once."""
 
 from __future__ import annotations
 
 import asyncio
 import random
 from collections import OrderedDict
+from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
@@ -13,6 +14,7 @@ from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.actors._middleware import Middleware
 from effactor.errors import MessageDropped, Unhandled, is_one_of
+from effactor.programs._structure import a_function
 from effactor.schedules._schedule import Schedule
 
 if TYPE_CHECKING:
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._middleware import MiddlewareContext, Next
     from effactor.actors._ref import ActorRef
+
 
 IDEMPOTENCY_KEY: Final = "idempotency-key"
 """The header that names what must happen once, as in HTTP APIs."""
@@ -169,3 +172,28 @@ def _errors(given: Any) -> tuple[type[Exception], ...]:
         if not (isinstance(error, type) and issubclass(error, Exception)):
             raise TypeError(f"RetryMiddleware: on must be types of Exception, got {quoted(error)}")
     return tuple(errors)
+
+
+@final
+class SkipRepeats(Middleware):
+    """Skips messages that were already handled before a crash, and are delivered again.
+
+    The handler stores the id, `self.context.message.id`, in the same database transaction as its
+    changes. So each message changes the data only once.
+
+    Args:
+        was_handled: A function of the message id, `def` or `async def`. It returns whether the
+            database contains the id. The sender of a skipped message gets the reply None.
+    """
+
+    def __init__(self, was_handled: Callable[[str], Any]) -> None:
+        a_function("SkipRepeats", "was_handled", was_handled, "whether a message was handled")
+        self._was_handled = was_handled
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        """Handle the message if it is new."""
+        known = self._was_handled(ctx.id)
+        if isawaitable(known):
+            known = await known
+        return None if known else await next_fn(ctx, message)

@@ -9,11 +9,10 @@ from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail,
 
 # isort: split
 from effactor.programs._at_least import at_least
-from effactor.programs._buggify import buggify
 from effactor.programs._catch import catch
 from effactor.programs._conversions import from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
-from effactor.programs._effect import Effect, perform
+from effactor.programs._effects import Effect, Handling, on, perform
 from effactor.programs._environment import (
     Call,
     Log,
@@ -21,6 +20,7 @@ from effactor.programs._environment import (
     Random,
     Sleep,
     Uuid,
+    buggify,
     free_call,
     free_log,
     free_now,
@@ -29,10 +29,8 @@ from effactor.programs._environment import (
     free_uuid,
 )
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._first_success import first_success
 from effactor.programs._fork import Fiber
 from effactor.programs._handle import handle
-from effactor.programs._handlers import Handling, on
 from effactor.programs._lifecycle import (
     Join,
     Lookup,
@@ -49,15 +47,25 @@ from effactor.programs._lifecycle import (
     free_unwatch,
     free_watch,
 )
-from effactor.programs._mailbox import become, stash, unbecome, unstash_all
 from effactor.programs._operation import Operation
 from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._race import race
+from effactor.programs._race import first_success, race
 from effactor.programs._replies import AskStream, Replies, free_ask_stream
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries import every
-from effactor.programs._scheduled_messages import Timer, schedule_once
-from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
+from effactor.programs._sending import (
+    Ask,
+    AskEphemeral,
+    Tell,
+    Timer,
+    become,
+    free_ask,
+    free_tell,
+    schedule_once,
+    stash,
+    unbecome,
+    unstash_all,
+)
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._zip import zip_
 

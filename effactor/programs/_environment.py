@@ -1,7 +1,11 @@
-"""Operations for time, random numbers, ids, logs and function calls."""
+"""Operations for time, random numbers, ids, logs, function calls and `buggify`.
+
+After FoundationDB's BUGGIFY.
+"""
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Literal, final, get_args, overload
 
 from typing_extensions import ParamSpec, TypeVar, override
@@ -17,7 +21,6 @@ if TYPE_CHECKING:
     from uuid import UUID
 
     from effactor.programs._program import Program
-
 
 A = TypeVar("A")
 P = ParamSpec("P")
@@ -232,3 +235,28 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
         hint = " (give the function and its arguments, not the result of calling it)"
         raise TypeError(f"free_call: function must be callable, got {quoted(function)}{hint}")
     return Call(function, args, kwargs)
+
+
+decides: ContextVar[Callable[[str], bool] | None] = ContextVar("effactor_buggify", default=None)
+"""Who decides; an interpreter that can, sets it."""
+
+
+def buggify(site: str) -> bool:
+    """Return whether the simulator wants rare but valid behaviour at this place.
+
+    Call it in handlers and programs to test rare cases, such as an empty cache or a batch of one
+    item. It returns False, except in simulations with `Faults(buggify=...)`.
+
+    Args:
+        site: A fixed name for the place, such as `"the cache is cold"`.
+
+    Returns:
+        True for the rare behaviour.
+
+    Raises:
+        TypeError: If *site* is not a string, or empty.
+    """
+    if not isinstance(site, str) or not site:  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"buggify: site must be a non-empty string, got {quoted(site)}")
+    decide = decides.get()
+    return decide is not None and decide(site)

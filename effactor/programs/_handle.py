@@ -8,7 +8,7 @@ from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.programs._handlers import (
+from effactor.programs._effects import (
     Entry,
     Handler,
     Handling,
@@ -22,7 +22,7 @@ from effactor.programs._handlers import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._effect import Answerable
+    from effactor.programs._effects import Answerable
 
 E = TypeVar("E")
 F = TypeVar("F")

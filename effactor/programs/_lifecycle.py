@@ -10,8 +10,7 @@ import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT, props
-from effactor.programs._arguments import a_ref, check_spawn, check_stop_mode
-from effactor.programs._operation import Operation, R_co
+from effactor.programs._operation import Operation, R_co, a_ref, check_spawn, check_stop_mode
 from effactor.programs._program import E_co, Program
 
 if TYPE_CHECKING:

@@ -734,5 +734,4 @@ import effactor.programs._retries as retries  # noqa: E402
 from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
 from effactor.programs._fork import Fork  # noqa: E402
 from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
-from effactor.programs._retries import Delayed, Repeat, Retry  # noqa: E402
-from effactor.programs._timeouts import Deadline, TimedOut  # noqa: E402
+from effactor.programs._retries import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402  # noqa: E402

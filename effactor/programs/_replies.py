@@ -9,9 +9,8 @@ from typing_extensions import TypeVar, override
 
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
-from effactor.programs._arguments import a_ref, check_options
 from effactor.programs._do import Do, program
-from effactor.programs._operation import Operation, R_co
+from effactor.programs._operation import Operation, R_co, a_ref, check_options
 from effactor.programs._program import E_co, Program
 
 if TYPE_CHECKING:

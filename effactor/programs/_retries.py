@@ -1,4 +1,4 @@
-"""`retry`, `repeat`, `every` and `delayed`: run a program several times, periodically or later.
+"""Programs in time: `retry`, `repeat`, `every`, `delayed`, `timeout` and `deadline`.
 
 Each is a node that expands to a program with the operations `Sleep`, and `Now` and `Random` if the
 schedule needs them. The state of a schedule belongs to one run of the node.
@@ -198,3 +198,25 @@ def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
 
     source = structure.a_program("every", "program", program)
     return Every(source, number("every", "seconds", seconds, least=SHORTEST))
+
+
+@final
+class TimedOut(Program[A_co, E_co, F_co]):
+    """Run *source*; after *seconds* interrupt it and fail with `Timeout`."""
+
+    __slots__ = ("seconds", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
+        self.source: Program[Any, Any, Any] = source
+        self.seconds: float = seconds
+
+
+@final
+class Deadline(Program[A_co, E_co, F_co]):
+    """Like `TimedOut`, but the time limit also applies to asks in forks of *source*."""
+
+    __slots__ = ("seconds", "source")
+
+    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
+        self.source: Program[Any, Any, Any] = source
+        self.seconds: float = seconds

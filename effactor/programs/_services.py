@@ -14,8 +14,7 @@ from typing_extensions import TypeIs, TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.programs._effect import Effect, Perform
-from effactor.programs._handlers import Handling, Shared
+from effactor.programs._effects import Effect, Handling, Perform, Shared
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program

@@ -172,7 +172,7 @@ class Schedule(Generic[In_contra]):
             raise TypeError(
                 f"while_: predicate must be a plain function, got the coroutine function {name}"
             )
-        from effactor.schedules._limiting import While
+        from effactor.schedules._combining import While
 
         return While(self, predicate)
 
@@ -188,7 +188,7 @@ class Schedule(Generic[In_contra]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        from effactor.schedules._limiting import UpTo
+        from effactor.schedules._combining import UpTo
 
         return UpTo(self, number("up_to", "seconds", seconds))
 

@@ -2,9 +2,8 @@
 
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._app import App
-from effactor.stream_agents._records import Record
 from effactor.stream_agents._streams import Event, StreamT
-from effactor.stream_agents._topics import AppTopic
+from effactor.stream_agents._topics import AppTopic, Record
 from effactor.streams._windows import hopping, tumbling
 
 __all__ = ["App", "AppTopic", "Event", "Record", "StreamAgent", "StreamT", "hopping", "tumbling"]

@@ -12,9 +12,14 @@ from effactor._arguments import waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
-from effactor.stream_agents._envelope import Envelope
-from effactor.stream_agents._functions import check_parameter, needs_order, types_of, yields
-from effactor.stream_agents._testing import TestedAgent
+from effactor.stream_agents._instances import (
+    TestedAgent,
+    check_parameter,
+    needs_order,
+    types_of,
+    yields,
+)
+from effactor.stream_agents._replies import Envelope
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.topics._codecs import Encoded

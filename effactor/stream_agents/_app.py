@@ -15,7 +15,7 @@ from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.stream_agents._agents import StreamAgent
-from effactor.stream_agents._functions import yields
+from effactor.stream_agents._instances import yields
 from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic

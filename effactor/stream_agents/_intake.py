@@ -1,28 +1,165 @@
-"""`Intake`: receives the events of topics for one loop, and tracks which of them are handled."""
+"""`Intake`: receives the events of topics for one loop, and tracks which are handled."""
 
 from __future__ import annotations
 
+from asyncio import CancelledError, current_task, sleep
 from collections import deque
+from contextlib import contextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import uuid4
 
 from effactor._quoting import quoted
-from effactor.errors import Undecodable
-from effactor.stream_agents._asks import Asks
+from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes
-from effactor.stream_agents._envelope import Envelope
+from effactor.stream_agents._replies import Envelope
 from effactor.topics._broker import Output
 from effactor.topics._codecs import Encoded
-from effactor.topics._subscription import Subscription
+from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Awaitable, Iterator
+    from asyncio import Future, Task
+    from collections.abc import Awaitable, Callable, Generator, Iterator
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch, Member
     from effactor.topics._topic import Key, Topic
+
+
+@final
+class Asks:
+    """The asks among the events that an intake has taken, until each has its one reply.
+
+    They are called by the numbers of their events, which begin with 1.
+    """
+
+    def __init__(self, topic: AppTopic[Any]) -> None:
+        """Begin without asks; the *topic* knows how replies travel."""
+        self._topic = topic
+        self.waiting: Final[deque[tuple[int, Envelope]]] = deque()  # each with its number
+        self.hint: str = ""  # what to do against asks without replies, once something was yielded
+
+    def add(self, number: int, ask: Envelope) -> None:
+        """Let an ask wait for its reply."""
+        self.waiting.append((number, ask))
+
+    def find(self, number: int) -> Envelope | None:
+        """Return the ask of an event, or None if it does not wait."""
+        return next((ask for event, ask in self.waiting if event == number), None)
+
+    def take(self, number: int) -> Envelope | None:
+        """Return the ask of an event, which waits no longer; None if it does not wait."""
+        for each in self.waiting:
+            if each[0] == number:
+                self.waiting.remove(each)
+                return each[1]
+        return None
+
+    async def reply(self, number: int, value: Any) -> None:
+        """Reply to the ask of an event, if it waits.
+
+        Raises:
+            Unencodable: If the value cannot travel. The ask still waits, and gets this error.
+        """
+        ask = self.take(number)
+        if ask is None:
+            return
+        try:
+            waits = self._send(ask, Envelope(value))
+            if waits is not None:
+                await waits
+        except Unencodable:
+            self.add(number, ask)
+            raise
+
+    def drop(self, number: int, reason: str) -> None:
+        """Tell the sender of an event why there is no reply, if there is none."""
+        ask = self.take(number)
+        if ask is not None:
+            self._send(ask, Envelope(None, dropped=reason))
+
+    def fail(self, error: Exception) -> None:
+        """Send an error to all waiting senders."""
+        while self.waiting:
+            self._send(self.waiting.popleft()[1], Envelope(None, error=error))
+
+    def _send(self, ask: Envelope, reply: Envelope) -> Task[None] | None:
+        reply = replace(reply, correlation_id=ask.correlation_id)
+        return self._topic.app.connected().replies.send(
+            ask.reply_to, reply, self._topic.parts[0].codec
+        )
+
+
+TRIES: Final = 5
+"""How often a function may fail for one event, which is then a dead letter."""
+
+_LONGEST_PAUSE: Final = 10.0
+
+
+@contextmanager
+def own_cancellation() -> Generator[None]:
+    """Let only a cancellation of this task end it, and not one of what it awaits."""
+    try:
+        yield
+    except CancelledError as error:
+        task = current_task()
+        if task is None or task.cancelling():
+            raise
+        raise RuntimeError("a task or future that the function awaited was cancelled") from error
+
+
+@final
+class Attempts:
+    """Calls a function that handles the events of an intake."""
+
+    def __init__(
+        self, name: str, intake: Callable[[], Intake], function: Callable[[], Awaitable[None]]
+    ) -> None:
+        self._name = name
+        self._intake = intake
+        self._function = function
+        self._failed_at = -1  # how many events were handled before the last failure
+        self._failures = 0  # since then
+
+    async def run(self) -> None:
+        """Call the function until it returns, or has failed 5 times without an event."""
+        while True:
+            try:
+                with own_cancellation():
+                    await self._function()
+                self._intake().finish()
+            except Exception as error:
+                await self._failed(error)
+            else:
+                return
+
+    async def _failed(self, error: Exception) -> None:
+        """Tell those who asked; let the other events come again, or give them up."""
+        intake, name = self._intake(), self._name
+        events = intake.unhandled()
+        if intake.fail(error) and events:
+            intake.acknowledge(intake.taken)
+            return
+        if self._failed_at != intake.handled:
+            self._failed_at, self._failures = intake.handled, intake.tries()
+        self._failures += 1
+        what = f"handling {events[0][0]}" if events else "its function"
+        text = "%s: %s failed, attempt %d of %d: %s"
+        intake.system.log.warning(
+            text, name, what, self._failures, TRIES, quoted(error), exc_info=error
+        )
+        if self._failures < TRIES:
+            await sleep(min(0.1 * 2 ** (self._failures - 1), _LONGEST_PAUSE))
+            intake.go_back()
+            return
+        if not events:
+            raise error
+        for event, message in events:
+            reason = f"{event} failed {self._failures} times, the last time with {quoted(error)}"
+            intake.system.dead_letter(message, name, reason, FAILED)
+        intake.acknowledge(intake.taken)
+
 
 _QUICK: Final = 0.1
 """Seconds after which what has been handled is acknowledged, before the end of a batch."""

@@ -11,8 +11,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.programs._program import Pure
-from effactor.stream_agents._attempts import Attempts
-from effactor.stream_agents._intake import Intake
+from effactor.stream_agents._intake import Attempts, Intake
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.streams._windows import part_of

@@ -6,8 +6,8 @@ import asyncio
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.stream_agents._attempts import own_cancellation
 from effactor.stream_agents._instances import Instance
+from effactor.stream_agents._intake import own_cancellation
 from effactor.stream_agents._replies import Replies
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 

@@ -1,18 +1,19 @@
-"""`AppTopic`: one or several topics that an app reads together."""
+"""`AppTopic`, the topics that an app reads together, and `Record`, a model of their events."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
+from inspect import get_annotations
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Generic, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar, dataclass_transform, override
 
 from effactor._arguments import count as whole_number
 from effactor._quoting import quoted
 from effactor._type_hints import named
-from effactor.stream_agents._envelope import Envelope, enveloping
+from effactor.stream_agents._replies import Envelope, enveloping
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import topic
@@ -25,6 +26,39 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Key, Topic
 
 V = TypeVar("V")
+
+
+@dataclass_transform(field_specifiers=(field,))
+class Record:
+    """Base class of models: `class Transfer(Record): account_id: str`. Subclasses are dataclasses.
+
+    As an attribute of the class, a field is its name: `Transfer.account_id == "account_id"`.
+    """
+
+    @override
+    def __init_subclass__(cls) -> None:
+        """Make a dataclass of the subclass."""
+        super().__init_subclass__()
+        for name in get_annotations(cls):
+            if name not in cls.__dict__:
+                setattr(cls, name, field())  # else the name that a base has here were its default
+        made: Any = dataclass(cls)
+        for each in fields(made):
+            setattr(cls, each.name, _Name(each.name))
+
+
+@final
+class _Name:
+    """The name of a field, for those who ask the class. An object has its own value."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, instance: object, owner: type) -> str:
+        if instance is None:
+            return self._name
+        raise AttributeError(self._name)
+
 
 _SERIALIZERS: Final[dict[str, Any]] = {"json": object, "raw": bytes, "text": str}
 

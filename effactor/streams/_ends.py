@@ -1,27 +1,50 @@
-"""Ends of streams: programs that consume all items."""
+"""Ends of streams: programs that consume all items, and the sinks of `Stream.to`."""
 
 from __future__ import annotations
 
-from functools import reduce
-from typing import TYPE_CHECKING, Any, Never, final
+from collections.abc import Awaitable, Callable
+from functools import partial, reduce
+from typing import TYPE_CHECKING, Any, Never, TypeAlias, final
 
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
+from effactor.coordination._queue import Queue
 from effactor.programs._do import Do, program
+from effactor.programs._environment import free_call
 from effactor.programs._program import Composite
+from effactor.programs._sending import free_tell
 from effactor.programs._structure import is_program
-from effactor.streams._sinks import sending
+from effactor.topics._operations import free_publish
+from effactor.topics._topic import Topic
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor.programs._program import Program
     from effactor.streams._stream import Running, Stream
 
+A = TypeVar("A")
 A_co = TypeVar("A_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True, default=Never)
 F_co = TypeVar("F_co", covariant=True, default=Never)
+
+Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[Any] | None]
+"""A topic, an actor, a queue, or a function."""
+
+
+def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
+    """Return what makes the program that sends an item."""
+    if isinstance(sink, Topic):
+        return partial(free_publish, sink)
+    if isinstance(sink, ActorRef):
+        return partial(free_tell, sink)
+    if isinstance(sink, Queue):
+        return sink.put
+    if callable(sink):
+        return partial(free_call, sink)
+    raise TypeError(
+        f"to: sink must be a Topic, an ActorRef, a Queue or a function, got {quoted(sink)}"
+    )
 
 
 class End(Composite[A_co, E_co, F_co]):

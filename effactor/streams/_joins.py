@@ -21,8 +21,7 @@ from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now, free_sleep
 from effactor.programs._operation import InternalOperation
-from effactor.streams._concurrent import Merge
-from effactor.streams._forks import Forks
+from effactor.streams._concurrent import Forks, Merge
 from effactor.streams._stream import Running, Stream
 from effactor.streams._windows import LONGEST, moment, part_of
 

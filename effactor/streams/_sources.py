@@ -17,8 +17,8 @@ from effactor.programs._program import Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.streams._concurrent import Throttle
 from effactor.streams._stream import Running, Stream, unacknowledged
-from effactor.topics._subscription import Subscription, subscription_of
-from effactor.traces._wording import shown
+from effactor.topics._topic import Subscription, subscription_of
+from effactor.traces._record import shown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Never, final
 from typing_extensions import TypeVar, override
 
 from effactor.programs._do import Do, program
-from effactor.programs._function_names import name_of_function
+from effactor.programs._names import name_of_function
 from effactor.programs._program import Program, Pure
 from effactor.streams._stream import Running, Stream, a_stream, unacknowledged
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
     from effactor.programs._program import Program
-    from effactor.streams._sinks import Sink
+    from effactor.streams._ends import Sink
 
 A = TypeVar("A")
 B = TypeVar("B")
@@ -275,7 +275,12 @@ def a_stream(where: str, argument: str, given: object) -> None:
 
 # At the end, because these modules need `Stream`.
 from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
-from effactor.streams._ends import Fold, ForEach, SendTo, ToList  # noqa: E402
+from effactor.streams._ends import (  # noqa: E402
+    Fold,
+    ForEach,
+    SendTo,
+    ToList,
+    sending,
+)
 from effactor.streams._joins import Both  # noqa: E402
-from effactor.streams._sinks import sending  # noqa: E402
 from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402

@@ -8,8 +8,7 @@ from effactor.topics._operations import (
     free_subscribe,
     free_unsubscribe,
 )
-from effactor.topics._subscription import Prefix, Subscription, route
-from effactor.topics._topic import Topic, topic
+from effactor.topics._topic import Prefix, Subscription, Topic, route, topic
 
 __all__ = [
     "Batch",

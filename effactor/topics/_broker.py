@@ -14,8 +14,7 @@ from typing_extensions import TypeVar
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
-    from effactor.topics._subscription import Subscription
-    from effactor.topics._topic import Key, Topic
+    from effactor.topics._topic import Key, Subscription, Topic
 
 M_co = TypeVar("M_co", covariant=True)
 

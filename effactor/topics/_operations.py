@@ -8,12 +8,10 @@ from typing_extensions import TypeVar, override
 
 from effactor._arguments import waiting_time
 from effactor._quoting import quoted
-from effactor.programs._arguments import a_ref
-from effactor.programs._operation import Operation
+from effactor.programs._operation import Operation, a_ref
 from effactor.programs._parallel import gather
 from effactor.programs._sending import free_ask
-from effactor.topics._subscription import Subscription, subscription_of
-from effactor.topics._topic import Topic
+from effactor.topics._topic import Subscription, Topic, subscription_of
 
 if TYPE_CHECKING:
     from typing import Never

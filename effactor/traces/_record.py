@@ -1,9 +1,17 @@
-"""`TraceRecord`: one event of a trace."""
+"""`TraceRecord`, one event of a trace, and its description in words."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, Literal
+from datetime import datetime
+from functools import partial
+from typing import Any, Final, Literal
+from uuid import UUID
+
+from effactor._fields import shown_fields
+from effactor._quoting import class_of, error_text, one_line, quoted
+from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._operation import Operation
 
 Kind = Literal[
     "begin",
@@ -74,3 +82,112 @@ class TraceRecord:
     subject: Any = None
     time: float = 0.0
     within: tuple[str, ...] = ()
+
+
+_ENDINGS: Final[tuple[tuple[type[Any], str, str], ...]] = (
+    (Succeeded, "returns", "value"),
+    (FailedWith, "fails with", "error"),
+    (Died, "raises", "defect"),
+)
+
+
+def shown(value: object, width: int = 120) -> str:
+    """Return the text of a value: one line, shortened, without memory addresses.
+
+    Args:
+        width: Most characters.
+
+    Returns:
+        Its repr, more or less; `Type: message` for an exception, and the name of a function.
+    """
+    if isinstance(value, BaseException):
+        return error_text(value, width)
+    if isinstance(value, datetime | UUID):
+        return str(value)
+    if isinstance(value, Operation):
+        return one_line(value.describe(), width)
+    if callable(value) and hasattr(value, "__qualname__"):
+        return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
+    return quoted(value, width)
+
+
+def brief(value: object, width: int = 60) -> str:
+    """Return the short text of a message, without the names of its fields.
+
+    Args:
+        width: Most characters.
+
+    Returns:
+        `Look('tea')` for what `shown` writes as `Look(sku='tea')`; for values
+        without fields the same as `shown`.
+    """
+    found = None if isinstance(value, BaseException) else shown_fields(value)
+    if found is None:
+        return shown(value, width)
+    inside = ", ".join(shown(content, width) for _, content in found)
+    return one_line(f"{type(value).__name__}({inside})", width)
+
+
+def sentence(record: TraceRecord) -> str:
+    """Describe a record in words, without its source."""
+    target, subject = record.target, record.subject
+    match record.kind:
+        case "ask" | "tell":
+            return f"{record.kind} {target} {shown(subject)}"
+        case "publish":
+            return f"publish {shown(subject)} to {target}"
+        case "reply":
+            return f"replies {shown(subject)}"
+        case "failure":
+            return f"fails with {shown(subject)}"
+        case "spawn":
+            return f"spawn {made_by(subject)} as {target}"
+        case "start":
+            return f"start {target}"
+        case "wake":
+            return "continues"
+        case "started":
+            return "reports its start"
+        case "restart":
+            return f"restarts after {shown(subject)}"
+        case "stop":
+            return f"stop {target}" + ("" if subject in {None, "graceful"} else f" ({subject})")
+        case "join" | "watch" | "unwatch":
+            return f"{record.kind} {target}"
+        case "lookup":
+            return f"look up {target}"
+        case "sleep":
+            return f"sleep {seconds(subject)}"
+        case "unstashed":
+            return f"handles stashed {shown(subject)}"
+        case "crash":
+            return f"crash {target}"
+        case "fault":
+            return f"fault: {subject}"
+        case "end":
+            return _ending(subject)
+        case kind:
+            if issubclass(class_of(subject), Operation):
+                return shown(subject)  # which names itself
+            return kind if subject is None else f"{kind} {shown(subject)}"
+
+
+def made_by(factory: Any) -> str:
+    """Name what makes an actor."""
+    while isinstance(factory, partial):
+        factory = factory.func
+    return shown(factory)
+
+
+def seconds(value: Any) -> str:
+    """Write a duration."""
+    return f"{value:g} s" if isinstance(value, int | float) else shown(value)
+
+
+def _ending(outcome: Any) -> str:
+    if isinstance(outcome, Interrupted):
+        return "is interrupted"
+    for cls, words, field in _ENDINGS:
+        if issubclass(class_of(outcome), cls):
+            return f"{words} {shown(getattr(outcome, field))}"
+    return "ends" if outcome is None else f"ends with {shown(outcome)}"

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-import effactor.traces._as_json as as_json
-import effactor.traces._html as html
-import effactor.traces._mermaid as mermaid
-import effactor.traces._text as text
+import effactor.traces._formats as as_json
+import effactor.traces._formats as html
+import effactor.traces._formats as mermaid
+import effactor.traces._formats as text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,11 +9,16 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorRef, MailboxFull, MemoryMailbox, OneForOneStrategy, Timeout
-from effactor.actors import SupervisorStrategy
-from effactor.agents import AgentActor, AgentSystem, Assignment, Task
-from effactor.flow import agent
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._ref import ActorRef
+from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
+from effactor.agents._agent import AgentActor
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import Assignment, Task
+from effactor.errors import MailboxFull, Timeout
+from effactor.flow._loops import agent
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 T = TypeVar("T")
 

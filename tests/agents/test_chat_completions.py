@@ -17,8 +17,10 @@ from typing import Any
 import pytest
 from endpoints import STREAMED, event, served
 
-import effactor.agents._answers as answers
-from effactor.agents import AgentSystem, ChatCompletions, ChatMessage, ModelAgent
+import effactor.agents._chat_completions as answers
+from effactor.agents._chat_completions import ChatCompletions
+from effactor.agents._models import ChatMessage, ModelAgent
+from effactor.agents._system import AgentSystem
 from effactor.errors import ModelFailed
 
 HELLO = [ChatMessage("system", "Be kind."), ChatMessage("user", "Grüße")]

@@ -12,9 +12,14 @@ import pytest
 from typing_extensions import override
 from worlds import World
 
-from effactor import Actor, ActorRef, AskTimeout
-from effactor.agents import AgentActor, AgentRun, AgentSystem, Assignment, Task, TaskResult
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.agents._agent import AgentActor
+from effactor.agents._run import AgentRun
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import Assignment, Task, TaskResult
+from effactor.errors import AskTimeout
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 class Slow(AgentActor[float, float]):

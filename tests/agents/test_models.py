@@ -8,14 +8,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.agents import AgentSystem, ChatMessage, ModelAgent
+from effactor.agents._models import ChatMessage, ModelAgent
+from effactor.agents._system import AgentSystem
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
     from worlds import World
 
-    from effactor.interpreters import ActorSystem
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 seen: list[Any] = []
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from effactor.agents._server_sent_events import ServerSentEvents
+from effactor.agents._chat_completions import ServerSentEvents
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ import pytest
 from races import never_many
 from typing_extensions import override
 
-from effactor.interpreters import explore
+from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

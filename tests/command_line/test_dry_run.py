@@ -12,7 +12,12 @@ if TYPE_CHECKING:
 
 PLAN = """
     from dataclasses import dataclass
-    from effactor import ActorRef, Message, free_ask, free_call, free_sleep, program, pure
+    from effactor.actors._message import Message
+    from effactor.actors._ref import ActorRef
+    from effactor.programs._do import program
+    from effactor.programs._environment import free_call, free_sleep
+    from effactor.programs._program import pure
+    from effactor.programs._sending import free_ask
 
 
     @dataclass(frozen=True)

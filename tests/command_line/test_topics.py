@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from effactor.interpreters import ActorSystem, RedisBroker
-from effactor.topics import Subscription, topic
+from effactor.topics._topic import Subscription, topic
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

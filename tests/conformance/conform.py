@@ -23,7 +23,7 @@ from effactor.programs._program import Program
 from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import conditions_of
-from effactor_interpreters.simulation.choices.tape import Following
+from effactor_interpreters.simulation.choices.script import Following
 from effactor_interpreters.simulation.events.events import Beginning, Delivery, Firing, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.exploration.trials import Trials
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.run import Scenario
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 

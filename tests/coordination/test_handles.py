@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from effactor import pure
-from effactor.coordination import Deferred, Queue, Semaphore
+from effactor.coordination._deferred import Deferred
+from effactor.coordination._queue import Queue
+from effactor.coordination._semaphore import Semaphore
 from effactor.programs._operation import Operation
-from effactor.programs._program import Program
+from effactor.programs._program import Program, pure
 
 HANDLES: list[Any] = [Queue(), Deferred(), Semaphore(1)]
 

@@ -8,8 +8,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from typing_extensions import override
 
-from effactor.coordination._items import Entry
-from effactor.coordination._queue_rules import QueueRules
+from effactor.coordination._queue_rules import Entry, QueueRules
 
 Job = tuple[float, int]  # priority and number: what is taken first is smallest
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.coordination._deferred_rules import DeferredRules
-from effactor.coordination._wait_queue import WaitQueue
+from effactor.coordination._deferred import DeferredRules
+from effactor.coordination._handle import WaitQueue
 from effactor.programs._exits import FailedWith, Succeeded
 
 

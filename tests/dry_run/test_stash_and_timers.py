@@ -6,12 +6,21 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from effactor import ActorRef, Do, Message, Succeeded, free_now, free_sleep, program
-from effactor.interpreters import dry_run
-from effactor.programs import schedule_once, stash, unstash_all
-from effactor.programs._mailbox import UnstashAll
-from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_now, free_sleep
+from effactor.programs._exits import Succeeded
+from effactor.programs._sending import (
+    CancelTimer,
+    ScheduleOnce,
+    UnstashAll,
+    schedule_once,
+    stash,
+    unstash_all,
+)
 from effactor.traces._canonical import digest
+from effactor_interpreters.dry_run.interpreter import dry_run
 
 
 @dataclass(frozen=True)

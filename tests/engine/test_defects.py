@@ -12,21 +12,18 @@ from engine.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, r
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import ActorStopped, Middleware
-from effactor.actors import MiddlewareContext, Next
-from effactor.compat.autogen import (
+from effactor.actors._middleware import Middleware, MiddlewareContext, Next
+from effactor.compat.autogen._agents import RoutedAgent, message_handler
+from effactor.compat.autogen._contexts import CancellationToken, Delivery, MessageContext
+from effactor.compat.autogen._engine import LocalAgentEngine
+from effactor.compat.autogen._ids import (
     AgentId,
-    CancellationToken,
-    Delivery,
-    LocalAgentEngine,
     MessageChannel,
-    MessageContext,
-    MessageDroppedException,
-    RoutedAgent,
     TopicPrefixSubscription,
     TopicSubscription,
-    message_handler,
 )
+from effactor.errors import ActorStopped
+from effactor.errors import MessageDropped as MessageDroppedException
 
 pytestmark = in_one_of_each
 

@@ -11,24 +11,23 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.compat.autogen import (
-    AgentId,
+from effactor.compat.autogen._agents import RoutedAgent, event, message_handler, rpc
+from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
-    AgentType,
     CancellationToken,
-    DefaultTopicId,
-    LocalAgentEngine,
-    MessageChannel,
     MessageContext,
-    RoutedAgent,
+)
+from effactor.compat.autogen._engine import LocalAgentEngine
+from effactor.compat.autogen._ids import (
+    AgentId,
+    AgentType,
+    DefaultTopicId,
+    MessageChannel,
     TopicId,
     TopicPrefixSubscription,
     TopicSubscription,
-    event,
-    message_handler,
-    rpc,
+    recipients,
 )
-from effactor.compat.autogen._subscriptions import recipients
 
 if TYPE_CHECKING:
     from collections.abc import Callable

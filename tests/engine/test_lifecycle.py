@@ -13,18 +13,12 @@ from engine.agents import ONE, Fail, Note, Recorder, Wait, engine_with, run
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import ActorStopped
-from effactor.compat.autogen import (
-    AgentEngine,
-    AgentId,
-    AgentInstantiationContext,
-    AgentType,
-    LocalAgentEngine,
-    MessageChannel,
-    MessageContext,
-    RoutedAgent,
-    message_handler,
-)
+from effactor.compat.autogen import AgentEngine
+from effactor.compat.autogen._agents import RoutedAgent, message_handler
+from effactor.compat.autogen._contexts import AgentInstantiationContext, MessageContext
+from effactor.compat.autogen._engine import LocalAgentEngine
+from effactor.compat.autogen._ids import AgentId, AgentType, MessageChannel
+from effactor.errors import ActorStopped
 
 pytestmark = in_one_of_each
 

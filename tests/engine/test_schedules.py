@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 from engine.agents import ONE, Note, Quick, Recorder, engine_with
 
-from effactor import ActorStopped
-from effactor.compat.autogen import LocalAgentEngine, MessageChannel, TopicSubscription
-from effactor.interpreters import explore
+from effactor.compat.autogen._engine import LocalAgentEngine
+from effactor.compat.autogen._ids import MessageChannel, TopicSubscription
+from effactor.errors import ActorStopped
+from effactor_interpreters.simulation.exploration.explore import explore
 
 
 @pytest.mark.parametrize("kind", [Quick, Recorder])

@@ -12,25 +12,17 @@ from flows import hangs, same
 from workers import Job, log, run
 from worlds import in_one_of_each
 
-from effactor.flow import (
-    Continue,
-    Done,
-    Flow,
-    agent,
-    at_least,
-    broadcast,
-    first_success,
-    loop,
-    pure,
-    race,
-)
+from effactor.flow._concurrency import at_least, broadcast, first_success, race
+from effactor.flow._flow import Flow
+from effactor.flow._loops import agent, loop, pure
+from effactor.flow._nodes import Continue, Done
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from worlds import World
 
-    from effactor.interpreters import ActorSystem
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 DEEP = 10_000
 AnyFlow = Flow[Any, Any]

@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
 from typing_extensions import override
 
-from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
-from effactor.programs import Exit
+from effactor.programs._effects import perform
+from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor.programs._program import Program, fail, pure
 from law_suite.effects import Add, Broken, Take, Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs import Fiber
+    from effactor.programs._fork import Fiber
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
 

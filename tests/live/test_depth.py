@@ -10,9 +10,14 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, Message, handler
-from effactor.agents import AgentActor, AgentSystem, Task
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.agents._agent import AgentActor
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import Task
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 DEPTH = 200
 

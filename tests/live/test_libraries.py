@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import Actor, handler
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine

@@ -13,26 +13,24 @@ import pytest
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import (
-    Actor,
-    ActorRef,
-    ActorSystem,
-    AskTimeout,
-    SendOptions,
-    free_sleep,
-    free_tell,
-    handler,
-)
-from effactor.actors import CancellationToken
-from effactor.middleware import LoggingMiddleware
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskTimeout
+from effactor.middleware._observing import LoggingMiddleware
+from effactor.programs._environment import free_sleep
+from effactor.programs._sending import free_tell
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
 PROGRAM = """
 import asyncio
-from effactor import Actor, ActorSystem, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 class Clerk(Actor[str]):
     @handler

@@ -12,10 +12,15 @@ import pytest
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import Actor, ActorRef, MemoryMailbox, SendOptions, free_ask, handler, pool
-from effactor.actors import CancellationToken
-from effactor.interpreters import ActorSystem, VirtualActorRegistry
-from effactor.programs import stash
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._pool import pool
+from effactor.actors._ref import ActorRef
+from effactor.programs._sending import free_ask, stash
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -11,8 +11,11 @@ import pytest
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import Actor, ActorStopped, EscapedEffect, handler
-from effactor.interpreters import ActorSystem, simulate
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.errors import ActorStopped, EscapedEffect
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.scenario.run import simulate
 
 log: list[str] = []
 

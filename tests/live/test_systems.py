@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorStopped
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterator

@@ -9,9 +9,12 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import Actor, ActorSystem
-from effactor.compat.messaging import AgentMessage, AgentResponse, EventBus, NotFoundError
-from effactor.interpreters import Simulation, explore
+from effactor.actors._actor import Actor
+from effactor.compat.messaging._agents import AgentMessage, AgentResponse, NotFoundError
+from effactor.compat.messaging._delivery import EventBus
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 MESSAGE = AgentMessage("created", {"id": 7}, correlation_id="c")
 

@@ -8,8 +8,7 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import ActorSystem
-from effactor.compat.messaging import (
+from effactor.compat.messaging._agents import (
     AgentMessage,
     AgentResponse,
     BaseAsyncAgent,
@@ -17,7 +16,8 @@ from effactor.compat.messaging import (
     process_batch,
     process_with_limit,
 )
-from effactor.interpreters import explore
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
 
 
 class Doubles(BaseAsyncAgent):

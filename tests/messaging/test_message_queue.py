@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import World
 
-from effactor import ActorSystem
-from effactor.compat.messaging import AsyncMessageQueue, QueueMessage
-from effactor.interpreters import simulate
+from effactor.compat.messaging._delivery import AsyncMessageQueue, QueueMessage
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.scenario.run import simulate
 
 
 @given(st.lists(st.integers(0, 2), max_size=12), st.integers(0, 3), st.integers(0, 2**32))

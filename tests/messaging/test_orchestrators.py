@@ -9,18 +9,17 @@ import pytest
 from typing_extensions import TypeVar, override
 from worlds import World, in_one_of_each
 
-from effactor import ActorSystem
-from effactor.actors import Priority
-from effactor.compat.messaging import (
+from effactor.actors._message import Priority
+from effactor.compat.messaging._agents import (
     AgentMessage,
     AgentResponse,
-    AsyncOrchestrator,
     BaseAsyncAgent,
     NotFoundError,
-    QueuedOrchestrator,
     handle_with_timeout,
 )
-from effactor.interpreters import explore
+from effactor.compat.messaging._delivery import AsyncOrchestrator, QueuedOrchestrator
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
 
 Orchestrator = TypeVar("Orchestrator", bound=AsyncOrchestrator)
 

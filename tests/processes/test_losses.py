@@ -12,17 +12,16 @@ from redis_servers import RedisServer, VirtualTime
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import Actor, ActorRef, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, AskLost
-from effactor.interpreters import (
-    ActorSystem,
-    RedisBroker,
-    RedisMailbox,
-    RedisModel,
-    RedisRegistryStore,
-    VirtualActorRegistry,
-)
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.brokers.redis.model import RedisModel
+from effactor_interpreters.remote.mailbox import RedisMailbox
+from effactor_interpreters.remote.registry_store import RedisRegistryStore
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from worlds import World

@@ -19,16 +19,15 @@ from redis_servers import RedisServer, VirtualTime
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import Actor, ActorRef, ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
 from effactor.errors import AskLost
-from effactor.interpreters import (
-    RedisBroker,
-    RedisMailbox,
-    RedisRegistryStore,
-    VirtualActorRegistry,
-)
-from effactor.topics import Subscription
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.topics._topic import Subscription
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.remote.mailbox import RedisMailbox
+from effactor_interpreters.remote.registry_store import RedisRegistryStore
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator

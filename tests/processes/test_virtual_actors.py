@@ -11,14 +11,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from typing_extensions import override
 
-from effactor import Actor
-from effactor.interpreters import (
-    ActorSystem,
-    RedisBroker,
-    RedisModel,
-    RedisRegistryStore,
-    VirtualActorRegistry,
-)
+from effactor.actors._actor import Actor
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.brokers.redis.model import RedisModel
+from effactor_interpreters.remote.registry_store import RedisRegistryStore
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -107,8 +105,8 @@ def test_it_needs_a_broker_that_reaches_other_processes(world: World) -> None:
 
 def test_a_script_names_its_actors_as_those_who_import_it_do(tmp_path: Path) -> None:
     (tmp_path / "carts.py").write_text("""
-from effactor import Actor
-from effactor.actors._ids import name_of
+from effactor.actors._actor import Actor
+from effactor.actors._virtual import name_of
 
 class Cart(Actor[int]):
     def on_receive(self, message):

@@ -14,9 +14,8 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import exponential, recurs, spaced
-from effactor.schedules import Schedule, fixed
-from effactor.schedules._schedule import Decision
+from effactor.schedules._basic import exponential, fixed, recurs, spaced
+from effactor.schedules._schedule import Decision, Schedule
 
 
 def is_busy(failure: str) -> bool:

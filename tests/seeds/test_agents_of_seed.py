@@ -11,7 +11,9 @@ from typing_extensions import override
 
 import effactor
 import effactor.agents
-from effactor.agents import AgentActor, AgentSystem, Task
+from effactor.agents._agent import AgentActor
+from effactor.agents._system import AgentSystem
+from effactor.agents._task import Task
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

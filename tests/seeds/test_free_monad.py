@@ -9,8 +9,10 @@ from foreign_code import blocks, run_awaiting
 from typing_extensions import override
 from worlds import World
 
-from effactor import Actor, ActorRef
-from effactor.interpreters import ActorSystem, dry_run
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor_interpreters.dry_run.interpreter import dry_run
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 (CODE,) = blocks(Path(__file__).with_name("free_monad.txt"))
 

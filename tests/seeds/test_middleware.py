@@ -12,8 +12,9 @@ import pytest
 from typing_extensions import override
 from worlds import World
 
-from effactor import Actor, Middleware
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._middleware import Middleware
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 (CODE,) = re.findall(
     r"^```python\n(.*?)^```$",

@@ -11,8 +11,8 @@ from typing import Any
 from foreign_code import blocks
 from typing_extensions import override
 
-from effactor import Actor
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 (CODE,) = blocks(Path(__file__).with_name("paths.txt"))
 

@@ -9,8 +9,8 @@ import redis.asyncio
 from foreign_code import blocks, run_awaiting
 from typing_extensions import override
 
-from effactor import Actor
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

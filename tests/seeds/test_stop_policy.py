@@ -14,8 +14,10 @@ from typing_extensions import override
 from worlds import World
 
 import effactor
-from effactor import Actor, ActorStopped, AfterMessage, StopMode, StopPolicy
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._stopping import AfterMessage, StopMode, StopPolicy
+from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 POLICIES, TELL = FENCE.findall(

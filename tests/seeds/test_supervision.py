@@ -10,8 +10,10 @@ from foreign_code import blocks, run_awaiting
 from typing_extensions import override
 from worlds import World
 
-from effactor import Actor, ActorStopped, Directive, OneForOneStrategy
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 (CODE,) = blocks(Path(__file__).with_name("supervision.txt"))
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 _PAGE = Path(__file__).with_name("virtual.txt").read_text(encoding="utf-8")
 CODE = re.findall(r"^```python\n(.*?)^```$", _PAGE, re.DOTALL | re.MULTILINE)

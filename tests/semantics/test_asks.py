@@ -13,30 +13,24 @@ import pytest
 from typing_extensions import override
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorRef,
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import (
     ActorStopped,
     AskFailed,
     AskTimeout,
     Deadlock,
-    Do,
     Failed,
     HandlerFailed,
-    Message,
-    Program,
     Unhandled,
-    fail,
-    free_ask,
-    free_join,
-    free_self,
-    free_stop,
-    free_tell,
-    handler,
-    program,
-    pure,
 )
-from effactor.interpreters import ActorSystem
+from effactor.programs._do import Do, program
+from effactor.programs._lifecycle import free_join, free_self, free_stop
+from effactor.programs._program import Program, fail, pure
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 class NoStock(Exception):

@@ -11,9 +11,14 @@ import pytest
 from typing_extensions import override
 from worlds import ImpatientLoop, World
 
-from effactor import Actor, ActorRef, ActorStopped, AskTimeout, MemoryMailbox, handler, pool
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._pool import pool
+from effactor.actors._ref import ActorRef
+from effactor.errors import ActorStopped, AskTimeout
 from effactor.events import DeadLetter
-from effactor.interpreters import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "plain": {},

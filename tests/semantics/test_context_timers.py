@@ -10,10 +10,16 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorRef, ActorStopped, Message, handler
-from effactor.actors import Cancellable
-from effactor.interpreters import ActorSystem, Simulation, explore, simulate
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.actors._actor import Actor
+from effactor.actors._context import Cancellable
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.scenario.run import simulate
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 log: list[Any] = []
 START = [0.0]

@@ -13,19 +13,18 @@ from hypothesis import strategies as st
 from typing_extensions import override
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskTimeout,
-    Deadlock,
-    Do,
-    Message,
-    free_ask,
-    gather,
-    handler,
-    program,
-)
-from effactor.interpreters import ActorSystem, Simulation, explore, simulate
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskTimeout, Deadlock
+from effactor.programs._do import Do, program
+from effactor.programs._parallel import gather
+from effactor.programs._sending import free_ask
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.scenario.run import simulate
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 @dataclass(frozen=True)

@@ -12,22 +12,17 @@ from returns.result import Success
 from typing_extensions import override
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskFailed,
-    Do,
-    HandlerFailed,
-    Message,
-    Program,
-    Unhandled,
-    free_ask,
-    free_sleep,
-    handler,
-    program,
-)
-from effactor.interpreters import ActorSystem, explore
-from effactor.programs import stash, unstash_all
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed, HandlerFailed, Unhandled
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_sleep
+from effactor.programs._program import Program
+from effactor.programs._sending import free_ask, stash, unstash_all
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
 
 log: list[Any] = []
 

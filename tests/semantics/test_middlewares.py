@@ -11,34 +11,25 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskTimeout,
-    MemoryMailbox,
-    Message,
-    MessageDropped,
-    Program,
-    SendOptions,
-    Unhandled,
-    exponential,
-    free_ask,
-    gather,
-    handler,
-    recurs,
-    spaced,
-)
-from effactor.actors import CancellationToken
-from effactor.errors import AskCancelled
-from effactor.interpreters import ActorSystem
-from effactor.middleware import (
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskCancelled, AskTimeout, MessageDropped, Unhandled
+from effactor.middleware._observing import (
     LoggingMiddleware,
-    RateLimitMiddleware,
-    RetryMiddleware,
     TimingMiddleware,
+    _Counts,  # pyright: ignore[reportPrivateUsage]
 )
-from effactor.middleware._timing import _Counts  # pyright: ignore[reportPrivateUsage]
-from effactor.programs import stash, unstash_all
+from effactor.middleware._rate_limit import RateLimitMiddleware
+from effactor.middleware._retry import RetryMiddleware
+from effactor.programs._parallel import gather
+from effactor.programs._program import Program
+from effactor.programs._sending import free_ask, stash, unstash_all
+from effactor.schedules._basic import exponential, recurs, spaced
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

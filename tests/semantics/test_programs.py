@@ -15,37 +15,27 @@ from returns.result import Failure, Success
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import (
-    Actor,
-    AskFailed,
-    Died,
-    Do,
-    Effect,
-    Failed,
-    FailedWith,
-    Message,
-    Program,
-    Succeeded,
-    catch,
-    fail,
-    free_ask,
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.errors import AskFailed, Failed, UnhandledEffect
+from effactor.programs._catch import catch
+from effactor.programs._do import Do, program
+from effactor.programs._effects import Effect, perform
+from effactor.programs._environment import (
     free_call,
     free_log,
     free_now,
     free_random,
     free_sleep,
-    free_tell,
     free_uuid,
-    gather,
-    handle,
-    handler,
-    perform,
-    program,
-    pure,
 )
-from effactor.errors import UnhandledEffect
-from effactor.interpreters import ActorSystem
-from effactor.programs import Exit
+from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
+from effactor.programs._handle import handle
+from effactor.programs._parallel import gather
+from effactor.programs._program import Program, fail, pure
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 log: list[Any] = []
 

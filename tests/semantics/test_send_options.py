@@ -11,12 +11,17 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorRef, Message, SendOptions, StopMode, free_ask, free_tell, handler
-from effactor.actors import CancellationToken, Envelope
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, Envelope, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.actors._stopping import StopMode
 from effactor.errors import AskCancelled, BranchesFailed
-from effactor.interpreters import ActorSystem, VirtualActorRegistry
-from effactor.programs import free_ask_stream
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.programs._replies import free_ask_stream
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 
 @dataclass(frozen=True)

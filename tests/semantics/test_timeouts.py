@@ -19,40 +19,25 @@ import pytest
 from typing_extensions import override
 from worlds import World, in_one_of_each
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskFailed,
-    AskTimeout,
-    Died,
-    Directive,
-    Do,
-    FailedWith,
-    HandlerFailed,
-    Message,
-    OneForOneStrategy,
-    Program,
-    Succeeded,
-    Timeout,
-    bracket,
-    catch,
-    fail,
-    free_ask,
-    free_call,
-    free_sleep,
-    gather,
-    handler,
-    program,
-    pure,
-    race,
-    recurs,
-    scoped,
-    zip_,
-)
-from effactor.interpreters import ActorSystem
-from effactor.middleware import RetryMiddleware
-from effactor.programs import Exit, acquire_release, never
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor.errors import AskFailed, AskTimeout, HandlerFailed, Timeout
+from effactor.middleware._retry import RetryMiddleware
+from effactor.programs._catch import catch
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_call, free_sleep
+from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
+from effactor.programs._parallel import gather, never
+from effactor.programs._program import Program, fail, pure
+from effactor.programs._race import race
+from effactor.programs._resources import acquire_release, bracket, scoped
+from effactor.programs._sending import free_ask
+from effactor.programs._zip import zip_
+from effactor.schedules._basic import recurs
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 log: list[Any] = []
 

@@ -20,7 +20,8 @@ from simulation.generated import generated
 from simulation.generated_sharing import sharing
 from simulation.generated_tasks import tasks
 
-from effactor.interpreters import explore, simulate
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

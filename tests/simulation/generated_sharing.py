@@ -6,7 +6,8 @@ import asyncio
 import random
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor import Actor, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

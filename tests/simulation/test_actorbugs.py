@@ -17,8 +17,10 @@ from benchmarks.actorbugs.searching import Search
 from benchmarks.actorbugs.shrinking import Shrunk
 from benchmarks.actorbugs.tables import by_program, by_strategy
 from benchmarks.actorbugs.timeouts import Outdated
-from effactor import ActorStopped
-from effactor.interpreters import explore, replay, simulate
+from effactor.errors import ActorStopped
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.exploration.replay import replay
+from effactor_interpreters.simulation.scenario.run import simulate
 
 each = pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
 

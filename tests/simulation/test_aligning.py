@@ -8,15 +8,21 @@ import pytest
 from simulation.faults.programs import Account, Add, Get, Set
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, Do, NonDeterminism, free_ask, free_log, free_tell, program
-from effactor.errors import BadToken, Violation
-from effactor.interpreters import Faults, explore, replay
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.errors import BadToken, NonDeterminism, Violation
+from effactor.faults._budget import Faults
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_log
+from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.simulation.choices.token import decode
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.exploration.replay import replay
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import Simulation
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 def buys(edit: str, account: ActorRef[Any], journal: ActorRef[Any], *, by_tell: bool) -> Any:

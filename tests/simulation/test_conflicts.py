@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.actorbugs import atomicity
-from effactor.interpreters import explore, simulate
+from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.reports.accesses import Accesses
+from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.interpreters import Simulation
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 def conflict(scenario: Callable[[Simulation], Any]) -> str:

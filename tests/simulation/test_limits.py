@@ -12,23 +12,20 @@ import worlds
 from conformance.conform import NotConforming, conform
 from conformance.recording import record
 
-from effactor import (
-    Actor,
-    AskTimeout,
-    Do,
-    Message,
-    free_ask,
-    free_call,
-    free_sleep,
-    free_tell,
-    gather,
-    handler,
-    program,
-    pure,
-)
-from effactor.errors import Livelock
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.errors import AskTimeout, Livelock
 from effactor.events import SystemEvent
-from effactor.interpreters import ActorSystem, Simulation, explore, simulate
+from effactor.programs._do import Do, program
+from effactor.programs._environment import free_call, free_sleep
+from effactor.programs._parallel import gather
+from effactor.programs._program import pure
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.scenario.run import simulate
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -7,18 +7,20 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from effactor import free_call, free_sleep, pure
-from effactor.interpreters import ActorSystem, MemoryBroker
-from effactor.streams import Stream, received, stream_of
-from effactor.topics import Subscription, topic
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.programs._environment import free_call, free_sleep
+from effactor.programs._program import pure
+from effactor.streams._sources import received, stream_of
+from effactor.streams._stream import Stream
+from effactor.topics._topic import Subscription, topic
+from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from worlds import World
 
-    from effactor import Program
+    from effactor.programs._program import Program
 
     Pipeline = Callable[[Stream[int]], Stream[Any]]
 

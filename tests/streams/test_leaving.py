@@ -8,16 +8,20 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 from watched_sources import Watched
 
-from effactor import Timeout, fail, free_call, free_sleep, pure
-from effactor.interpreters import ActorSystem, explore
-from effactor.streams import Stream, every, stream_of
+from effactor.errors import Timeout
+from effactor.programs._environment import free_call, free_sleep
+from effactor.programs._program import fail, pure
+from effactor.streams._sources import every, stream_of
+from effactor.streams._stream import Stream
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from worlds import World
 
-    from effactor.interpreters import Simulation
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 def no_key(_: int) -> int:

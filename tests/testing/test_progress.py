@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from effactor_interpreters.testing.progress import Progress
+from effactor_interpreters.testing.session_summary import Progress
 
 
 class Terminal:

@@ -24,7 +24,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from typing_extensions import override
 
-from effactor import ActorRef
+from effactor.actors._ref import ActorRef
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
 from effactor.traces._canonical import canonical

@@ -11,30 +11,23 @@ import pytest
 from typing_extensions import override
 from worlds import in_one_world
 
-from effactor import (
-    Actor,
-    ActorStopped,
-    Do,
-    FailedWith,
-    HandlerFailed,
-    MemoryMailbox,
-    Message,
-    Succeeded,
-    handler,
-    pool,
-    program,
-)
-from effactor.interpreters import ActorSystem, MemoryBroker
-from effactor.topics import (
-    Prefix,
-    Subscription,
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._message import Message
+from effactor.actors._pool import pool
+from effactor.errors import ActorStopped, HandlerFailed
+from effactor.programs._do import Do, program
+from effactor.programs._exits import FailedWith, Succeeded
+from effactor.topics._operations import (
     free_publish,
     free_publish_gather,
     free_subscribe,
     free_unsubscribe,
-    topic,
 )
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor.topics._topic import Prefix, Subscription, topic
+from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics import subscriptions
 
 if TYPE_CHECKING:
@@ -42,8 +35,8 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor import ActorRef
-    from effactor.topics import Topic
+    from effactor.actors._ref import ActorRef
+    from effactor.topics._topic import Topic
 
 
 @dataclass(frozen=True)

@@ -17,11 +17,16 @@ from redis_servers import RedisServer, VirtualTime, new_prefix
 from typing_extensions import override
 from worlds import ImpatientLoop
 
-from effactor import Actor, ActorRef, streams
-from effactor.interpreters import ActorSystem, RedisBroker, RedisMailbox, RedisModel
-from effactor.stream_agents import App
-from effactor.topics import Codec, Subscription, topic
-from effactor_interpreters.brokers.redis.lag import lag
+from effactor import streams
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.stream_agents._app import App
+from effactor.topics._codecs import Codec
+from effactor.topics._topic import Subscription, topic
+from effactor_interpreters.brokers.redis.broker import RedisBroker, lag
+from effactor_interpreters.brokers.redis.model import RedisModel
+from effactor_interpreters.remote.mailbox import RedisMailbox
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -23,8 +23,12 @@ from pydantic import BaseModel
 from returns.result import Failure, Success
 from typing_extensions import override
 
-from effactor import ActorRef, HandlerFailed, Message, free_ask, program, pure
-from effactor.programs._do import Do
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import HandlerFailed
+from effactor.programs._do import Do, program
+from effactor.programs._program import pure
+from effactor.programs._sending import free_ask
 from effactor.traces._canonical import canonical, digest
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
@@ -260,7 +264,8 @@ def test_more_text_is_in_the_digest() -> None:
 
 DIGESTING = """
 from dataclasses import dataclass
-from effactor import free_ask, ActorRef
+from effactor.actors._ref import ActorRef
+from effactor.programs._sending import free_ask
 from effactor.traces._canonical import canonical, digest
 from effactor.traces._record import TraceRecord
 class Silent: pass

@@ -13,7 +13,7 @@ from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.traces._canonical import canonical
-from effactor.traces._wording import brief
+from effactor.traces._record import brief
 
 
 @dataclass

@@ -23,23 +23,15 @@ from pydantic import BaseModel, SecretStr
 from returns.result import Failure, Success
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    ActorRef,
-    Died,
-    FailedWith,
-    Interrupted,
-    Message,
-    Succeeded,
-    free_call,
-    free_log,
-)
 from effactor._quoting import one_line
-from effactor.traces._as_json import jsonable
-from effactor.traces._mermaid import escaped, to_mermaid
-from effactor.traces._record import Kind, TraceRecord
+from effactor.actors._actor import Actor
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.programs._environment import free_call, free_log
+from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.traces._formats import escaped, jsonable, to_mermaid
+from effactor.traces._record import Kind, TraceRecord, sentence, shown
 from effactor.traces._trace import Trace
-from effactor.traces._wording import sentence, shown
 
 
 @dataclass(frozen=True)

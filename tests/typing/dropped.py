@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from vocabulary import Inc, counter
 
-from effactor import Do, free_tell, program, pure
+from effactor.programs._do import Do, program
+from effactor.programs._program import pure
+from effactor.programs._sending import free_tell
 
 
 @program

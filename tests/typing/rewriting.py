@@ -2,8 +2,13 @@
 
 from typing import Any, Never, assert_type
 
-from effactor import Effect, Program, Timeout, handle, on, perform
-from effactor.programs import Ask, Operation, Sleep, Tell
+from effactor.errors import Timeout
+from effactor.programs._effects import Effect, on, perform
+from effactor.programs._environment import Sleep
+from effactor.programs._handle import handle
+from effactor.programs._operation import Operation
+from effactor.programs._program import Program
+from effactor.programs._sending import Ask, Tell
 
 
 class Sql(Effect[str]):

@@ -7,7 +7,10 @@ from typing import Generic
 
 from typing_extensions import TypeVar
 
-from effactor import Actor, ActorRef, Message, handler
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
 
 T = TypeVar("T")
 

@@ -15,24 +15,25 @@ from returns.result import Failure
 from typing_extensions import override
 from worlds import World
 
-from effactor import (
-    Actor,
-    ActorRef,
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor.actors._middleware import Middleware, MiddlewareContext, Next
+from effactor.actors._ref import ActorRef
+from effactor.errors import (
+    ActorNotFound,
     ActorStopped,
+    AskCancelled,
     AskFailed,
     AskTimeout,
     HandlerFailed,
-    Message,
     MessageDropped,
-    Middleware,
-    SendOptions,
+    NameTaken,
     Unhandled,
-    free_ask,
-    handler,
 )
-from effactor.actors import CancellationToken, MiddlewareContext, Next
-from effactor.errors import ActorNotFound, AskCancelled, NameTaken
-from effactor.interpreters import ActorSystem
+from effactor.programs._sending import free_ask
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 log: list[str] = []
 

@@ -9,7 +9,7 @@ import pytest
 _TESTS = Path(__file__).parent.parent
 PAGE = """\
 ```python
-from effactor import ActorRef
+from effactor.actors._ref import ActorRef
 
 ref = ActorRef.at("/worker")
 ref.ask

@@ -12,8 +12,10 @@ from typing import Any
 
 from worlds import World
 
-from effactor import Actor, Message, handler
-from effactor.interpreters import ActorSystem
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._message import Message
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

@@ -1,15 +1,28 @@
 """Agents with a type and a key that send and publish messages, as in AutoGen's core."""
 
-from effactor.compat.autogen._agents import Agent, RoutedAgent
-from effactor.compat.autogen._cancellation import CancellationToken
+from effactor.compat.autogen._agents import Agent, RoutedAgent, event, message_handler, rpc
 from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
+    CancellationToken,
+    Delivery,
     MessageContext,
     MessageHandlerContext,
 )
-from effactor.compat.autogen._delivery import Delivery
 from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._events import (
+from effactor.compat.autogen._ids import (
+    AgentId,
+    AgentMetadata,
+    AgentType,
+    DefaultTopicId,
+    MessageChannel,
+    Subscription,
+    TopicId,
+    TopicPrefixSubscription,
+    TopicSubscription,
+    default_subscription,
+    topic_subscription,
+)
+from effactor.compat.autogen._observer import (
     EVENT_LOGGER_NAME,
     AgentConstructionExceptionEvent,
     DeliveryStage,
@@ -17,22 +30,6 @@ from effactor.compat.autogen._events import (
     MessageHandlerExceptionEvent,
     MessageKind,
     MessageSerializer,
-)
-from effactor.compat.autogen._handlers import event, message_handler, rpc
-from effactor.compat.autogen._ids import (
-    AgentId,
-    AgentMetadata,
-    AgentType,
-    DefaultTopicId,
-    MessageChannel,
-    TopicId,
-)
-from effactor.compat.autogen._subscriptions import (
-    Subscription,
-    TopicPrefixSubscription,
-    TopicSubscription,
-    default_subscription,
-    topic_subscription,
 )
 from effactor.errors import MessageDropped as MessageDroppedException
 

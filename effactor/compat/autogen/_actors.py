@@ -1,34 +1,219 @@
-"""`Actors`: the actors that run an engine's agents, until the engine stops."""
+"""The agents of an engine, each built once, and the actors that run them."""
 
 from __future__ import annotations
 
+import difflib
+import inspect
+import logging
+import warnings
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, final
 
-from effactor.actors._ids import VirtualId
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
-from effactor.actors._stop_policy import AfterIdle
+from effactor.actors._stopping import AfterIdle
 from effactor.actors._supervision import Directive, OneForOneStrategy
-from effactor.compat.autogen._contexts import MessageHandlerContext
-from effactor.compat.autogen._hosts import AgentHost, OverlappingHost, Wake
-from effactor.compat.autogen._turns import Turns
+from effactor.actors._virtual import VirtualId
+from effactor.compat.autogen._agents import Agent
+from effactor.compat.autogen._contexts import (
+    AgentInstantiationContext,
+    Delivery,
+    MessageHandlerContext,
+)
+from effactor.compat.autogen._messages import Turns
+from effactor.compat.autogen._observer import EVENT_LOGGER_NAME, AgentConstructionExceptionEvent
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.activation import Activation
-from effactor_interpreters.runtime.virtual.active_actors import Activations
+from effactor_interpreters.runtime.virtual.activation import Activation, Activations
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
 
     from effactor.actors._middleware import Middleware
-    from effactor.actors._shutdown import ShutdownMode
-    from effactor.compat.autogen._agents import Agent
-    from effactor.compat.autogen._engine_agents import Agents
+    from effactor.actors._stopping import ShutdownMode
+    from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId
     from effactor.compat.autogen._observer import Observer
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
+
+
+class Wake:
+    """Does nothing: its reply says that the agent is there."""
+
+
+class AgentHost(Actor[Delivery | Wake]):
+    """Hands messages to an agent whose handlers never wait, one after another."""
+
+    envelopes: ClassVar[bool | None] = False  # a `Delivery` has all that handlers learn
+    _agent: Agent
+
+    def __init__(self, agents: Agents, observer: Observer, agent_id: AgentId) -> None:
+        self._agents = agents
+        self._observer = observer
+        self._id = agent_id
+        agent = agents.begin(agent_id)
+        if agent is not None:
+            self._agent = agent
+
+    @handler
+    async def deliver(self, delivery: Delivery) -> Any:
+        """Let the agent handle a message."""
+        try:
+            if delivery.is_observed:
+                return await self._observer.handled(self._agent, delivery)
+            return await self._agent.on_message(delivery.message, delivery.context)
+        except BaseException as error:
+            if not self._observer.keeps(self._id, delivery, error):
+                raise  # to the sender, or to the runtime's log
+
+    @handler
+    def wake(self, message: Wake) -> None:
+        """Do nothing."""
+
+
+class OverlappingHost(AgentHost, reentrant=True):
+    """Lets the agent's handlers overlap, so that it can send to itself. It is a virtual actor.
+
+    So messages wait while the agent is built, which may take long, and may fail.
+    """
+
+    @override
+    async def on_started(self) -> None:
+        """Wait until the agent is built."""
+        MessageHandlerContext.enter(self._id)  # the handlers inherit it
+        self._agent = await self._agents.find(self._id)
+
+    @override
+    async def on_stopped(self) -> None:
+        """Close the agent if only this actor ends. If the engine stops, the agent stays."""
+        if not system_of(self.context.system).closing:
+            await self._agents.forget(self._id)
+
+
+_EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
+
+
+class Agents:
+    """Outlives the actors of its agents: these end whenever the engine stops."""
+
+    def __init__(self, engine: AgentEngine) -> None:
+        self._engine = engine
+        self._builders: dict[str, tuple[Callable[..., Any], int, type[Any] | None]] = {}
+        self._unfinished: dict[AgentId, Awaitable[Agent]] = {}
+        self.built: dict[AgentId, Agent] = {}
+
+    def register(self, type_: str, builder: Any, expected: type[Any] | None) -> None:
+        """Take the builder of a new type."""
+        if type_ in self._builders:
+            raise ValueError(f"register_agent_builder: the type {type_!r} is already registered")
+        try:
+            parameters = inspect.signature(builder).parameters.values()
+            takes = sum(each.default is each.empty for each in parameters)
+        except (TypeError, ValueError):
+            takes = -1
+        if takes not in {0, 2}:
+            raise TypeError(
+                "register_agent_builder: agent_builder must be a function without arguments that "
+                f"returns an agent, got {quoted(builder)}; write lambda: MyAgent(...)"
+            )
+        if takes:
+            text = (
+                "an agent builder with the parameters engine and id is deprecated; use a builder "
+                "without parameters, and AgentInstantiationContext"
+            )
+            warnings.warn(text, DeprecationWarning, stacklevel=3)
+        self._builders[type_] = (builder, takes, expected)
+
+    def check(self, where: str, type_: str) -> None:
+        """Refuse a type that has no builder."""
+        if type_ not in self._builders:
+            nearest = difflib.get_close_matches(type_, self._builders, 3, 0.5)
+            hint = f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
+            raise LookupError(f"{where}: no agents of type {type_!r} are registered{hint}")
+
+    def begin(self, agent_id: AgentId) -> Agent | None:
+        """Return the agent of an id, built if need be; None if only `find` can say what it is.
+
+        That is so if the builder returned a coroutine, or failed.
+        """
+        if agent_id not in self.built and agent_id not in self._unfinished:
+            try:
+                builder, takes, _ = self._builders[agent_id.type]
+                context = (self._engine, agent_id)
+                with AgentInstantiationContext.populate_context(context):
+                    made = builder(*context[:takes])
+                if not inspect.isawaitable(made):
+                    agent = self.built[agent_id] = self._checked(agent_id, made)
+                    return agent
+            except Exception as error:
+                made = _Failed(error)
+            self._unfinished[agent_id] = made
+        return self.built.get(agent_id)
+
+    async def find(self, agent_id: AgentId) -> Agent:
+        """Return the agent of an id; wait until it is built.
+
+        Only the agent's actor calls this, so the agent is built only once.
+        """
+        agent = self.begin(agent_id)
+        if agent is None:
+            try:
+                with AgentInstantiationContext.populate_context((self._engine, agent_id)):
+                    made = await self._unfinished[agent_id]
+                agent = self.built[agent_id] = self._checked(agent_id, made)
+            except BaseException as error:
+                if _EVENTS.isEnabledFor(logging.INFO):
+                    _EVENTS.info(
+                        AgentConstructionExceptionEvent(agent_id=agent_id, exception=error)
+                    )
+                raise
+            finally:
+                del self._unfinished[agent_id]
+        return agent
+
+    def _checked(self, agent_id: AgentId, agent: Agent) -> Agent:
+        _, _, expected = self._builders[agent_id.type]
+        expected = expected or Agent
+        if not isinstance(agent, expected):
+            raise ValueError(  # noqa: TRY004 - AutoGen raises it, too
+                f"the builder of {agent_id.type!r} must return an agent of the class "
+                f"{expected.__name__}, got {quoted(agent)}"
+            )
+        return agent
+
+    async def forget(self, agent_id: AgentId) -> None:
+        """Close the agent of an id, which has been idle; the next message builds another."""
+        agent = self.built.pop(agent_id, None)
+        if agent is not None:
+            await agent.close()
+
+    async def close(self, errors: Observer) -> None:
+        """Close all agents, in the order in which they were built."""
+        built, self.built = self.built, {}
+        for agent in built.values():
+            try:
+                await agent.close()
+            except Exception as error:
+                errors.keep(error)
+
+
+@final
+class _Failed:
+    """Raises what a builder has raised, when it is awaited."""
+
+    def __init__(self, error: Exception) -> None:
+        self._error = error
+
+    def __await__(self) -> Generator[Any, None, Agent]:
+        raise self._error
+        yield
+
 
 _RESUMES: Final = OneForOneStrategy(decider=lambda _: Directive.RESUME)
 """An agent keeps its state, whatever its handlers raise."""

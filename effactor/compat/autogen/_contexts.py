@@ -1,18 +1,50 @@
-"""Contexts for handlers and builders of agents."""
+"""What handlers, builders of agents and middlewares are given."""
 
 from __future__ import annotations
 
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
+
+from typing_extensions import TypeVar
+
+import effactor.actors._envelope as cancellation
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from asyncio import Future
+    from collections.abc import Callable, Generator
 
-    from effactor.compat.autogen._cancellation import CancellationToken
+    from effactor.actors._envelope import SendOptions
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId, MessageChannel
+
+F = TypeVar("F", bound="Future[Any]")
+
+
+class CancellationToken(cancellation.CancellationToken):
+    """Cancels a message, its handler and linked futures; see `effactor.actors.CancellationToken`."""
+
+    __slots__ = ()
+
+    def is_cancelled(self) -> bool:
+        """Return whether the token is cancelled; the same as `cancelled`."""
+        return self.cancelled
+
+    def add_callback(self, callback: Callable[[], object]) -> None:
+        """Call a function when the token is cancelled; the same as `on_cancel`."""
+        self.on_cancel(callback)
+
+    def link_future(self, future: F) -> F:
+        """Cancel a future or task together with this token.
+
+        Returns:
+            The future.
+        """
+        unlink = self.on_cancel(future.cancel)
+        future.add_done_callback(lambda _: unlink())
+        return future
+
 
 _HANDLING: Final[ContextVar[AgentId | None]] = ContextVar("effactor_engine_handling", default=None)
 _BUILDING: Final[ContextVar[tuple[AgentEngine, AgentId] | None]] = ContextVar(
@@ -107,3 +139,22 @@ def _building() -> tuple[AgentEngine, AgentId]:
             'await MyAgent.register(engine, "my_agent", lambda: MyAgent("..."))'
         )
     return context
+
+
+@dataclass(slots=True)
+class Delivery:
+    """A message with its context. A middleware passes on `replace(delivery, message=...)`.
+
+    Attributes:
+        message: The message.
+        context: The context of the message.
+        options: How the runtime sends it.
+        is_observed: Whether there was an event listener when it was sent.
+        trace: The span in which it was sent, for the engine.
+    """
+
+    message: Any
+    context: MessageContext = field(repr=False)
+    options: SendOptions | None = field(default=None, repr=False)
+    is_observed: bool = field(default=False, repr=False)
+    trace: Any = field(default=None, repr=False)

@@ -8,14 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar
 
-from effactor.actors._shutdown import When
-from effactor.compat.autogen._actors import Actors
+from effactor.actors._stopping import When
+from effactor.compat.autogen._actors import Actors, Agents
 from effactor.compat.autogen._agents import Agent
-from effactor.compat.autogen._engine_agents import Agents
 from effactor.compat.autogen._ids import AgentId, AgentMetadata, AgentType
-from effactor.compat.autogen._messages import Messages
+from effactor.compat.autogen._messages import Messages, settle
 from effactor.compat.autogen._observer import Observer
-from effactor.compat.autogen._turns import settle
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -23,7 +21,7 @@ if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
     from effactor.actors._middleware import Middleware
-    from effactor.actors._shutdown import ShutdownMode
+    from effactor.actors._stopping import ShutdownMode
 
 A = TypeVar("A", bound=Agent)
 

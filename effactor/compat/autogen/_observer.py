@@ -1,31 +1,171 @@
-"""`Observer`: logs and traces the messages of an engine, and keeps unreported errors."""
+"""Log records and spans of an engine's messages, and the errors that nobody has seen."""
 
 from __future__ import annotations
 
+import json
 import logging
 from contextlib import nullcontext
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import dataclass, fields
+from enum import Enum
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from effactor.compat.autogen._events import (
-    EVENT_LOGGER_NAME,
-    DeliveryStage,
-    MessageEvent,
-    MessageHandlerExceptionEvent,
-    MessageKind,
-    payload_of,
-)
-from effactor.compat.autogen._tracing import Tracing
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import error_text
+from effactor.compat.autogen._ids import AgentId, MessageChannel
+from effactor.traces._formats import jsonable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
     from contextlib import AbstractContextManager
 
-    from opentelemetry.trace import TracerProvider
+    from opentelemetry.context import Context
+    from opentelemetry.trace import Span, TracerProvider
 
     from effactor.compat.autogen._agents import Agent
-    from effactor.compat.autogen._delivery import Delivery
-    from effactor.compat.autogen._events import MessageSerializer
-    from effactor.compat.autogen._ids import AgentId, MessageChannel
+    from effactor.compat.autogen._contexts import Delivery
+
+M_contra = TypeVar("M_contra", contravariant=True)
+
+EVENT_LOGGER_NAME: Final = "agentopera.core.events"
+"""The logger of these records, at level INFO. It has the name that existing log handlers expect."""
+
+
+class MessageKind(Enum):
+    """The kind of a message."""
+
+    DIRECT = 1
+    PUBLISH = 2
+    RESPOND = 3
+
+
+class DeliveryStage(Enum):
+    """Whether a message is sent or delivered."""
+
+    SEND = 1
+    DELIVER = 2
+
+
+class _Record:
+    """A log record, whose text is JSON."""
+
+    __slots__ = ()
+
+    @override
+    def __str__(self) -> str:
+        told: dict[str, str | None] = {}
+        for field in fields(cast("Any", self)):
+            value = getattr(self, field.name)
+            text = error_text(value) if isinstance(value, BaseException) else str(value)
+            told[field.name] = None if value is None else text
+        return json.dumps(told | {"type": type(self).__name__.removesuffix("Event")})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MessageEvent(_Record):
+    """A message was sent, or was delivered."""
+
+    payload: str
+    sender: AgentId | None
+    receiver: AgentId | MessageChannel | None
+    kind: MessageKind
+    delivery_stage: DeliveryStage
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MessageHandlerExceptionEvent(_Record):
+    """A handler raised an exception."""
+
+    payload: str
+    handling_agent: AgentId
+    exception: BaseException
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgentConstructionExceptionEvent(_Record):
+    """The builder of an agent raised an exception."""
+
+    agent_id: AgentId
+    exception: BaseException
+
+
+class MessageSerializer(Protocol[M_contra]):
+    """Writes the messages of one class for the log."""
+
+    @property
+    def type_name(self) -> str:
+        """The name of the class, with its module or without."""
+        ...
+
+    def serialize(self, message: M_contra) -> bytes:
+        """Write a message, in UTF-8."""
+        ...
+
+
+def payload_of(message: Any, serializers: dict[str, MessageSerializer[Any]]) -> str:
+    """Write a message for the log.
+
+    Returns:
+        What the serializer of its class returns; without one, its fields as JSON, but for those
+        that its repr hides.
+    """
+    kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
+    found = serializers.get(f"{kind.__module__}.{kind.__qualname__}")
+    found = found or serializers.get(kind.__name__)
+    if found is None:
+        written: Any = jsonable(message)
+        has_fields = isinstance(written, dict) and "fields" in written
+        return json.dumps(written["fields"] if has_fields else written)
+    try:
+        return found.serialize(message).decode()
+    except Exception:  # a log must not fail what it tells of
+        return "Message could not be serialized"
+
+
+_OPERATIONS: Final = {"send": "publish", "ack": "receive"}
+"""What `messaging.operation` says, where it is not the operation's own name."""
+
+_PRODUCERS: Final = {"create", "send", "publish"}
+
+
+class Tracing:
+    """Makes the spans `create`, `send`, `publish`, `process` and `ack`."""
+
+    def __init__(self, provider: TracerProvider) -> None:
+        # Imported here, because only users with a provider have installed the library.
+        from opentelemetry import context, trace
+
+        self._kinds = trace.SpanKind
+        self._tracer = provider.get_tracer("effactor LocalAgentEngine")
+        self.here: Callable[[], Context] = context.get_current  # what `span` takes as a parent
+
+    def span(
+        self,
+        operation: str,
+        destination: AgentId | MessageChannel | None,
+        message: Any = None,
+        parent: Any = None,
+    ) -> AbstractContextManager[Span]:
+        """Make a span of what happens in a `with` block.
+
+        *parent* is the place of another span; None is the one in which this is called.
+        """
+        to = ""
+        if isinstance(destination, AgentId):
+            to = f"{destination.type}.({destination.key})-A"
+        elif destination is not None:
+            to = f"{destination.topic}.({destination.source})-T"
+        attributes = {
+            "messaging.operation": _OPERATIONS.get(operation, operation),
+            "messaging.destination": to,
+        }
+        if message is not None:
+            attributes["messaging.message.type"] = type(message).__name__
+        kind = self._kinds.PRODUCER if operation in _PRODUCERS else self._kinds.CONSUMER
+        return self._tracer.start_as_current_span(
+            f"effactor {operation} {to}".rstrip(), parent, kind, attributes
+        )
+
 
 _EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
 _NO_SPAN: Final = nullcontext()

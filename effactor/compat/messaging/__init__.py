@@ -3,17 +3,24 @@
 The guide "Message passing patterns" shows each pattern beside its shorter form with actors.
 """
 
-from effactor.compat.messaging._agents import AsyncAgentProtocol, BaseAsyncAgent
-from effactor.compat.messaging._event_bus import EventBus
-from effactor.compat.messaging._handling import (
+from effactor.compat.messaging._agents import (
+    AgentError,
+    AgentMessage,
+    AgentResponse,
+    AsyncAgentProtocol,
+    BaseAsyncAgent,
+    NotFoundError,
     handle_with_timeout,
     process_batch,
     process_with_limit,
 )
-from effactor.compat.messaging._message_queue import AsyncMessageQueue, QueueMessage
-from effactor.compat.messaging._messages import AgentMessage
-from effactor.compat.messaging._orchestrators import AsyncOrchestrator, QueuedOrchestrator
-from effactor.compat.messaging._responses import AgentError, AgentResponse, NotFoundError
+from effactor.compat.messaging._delivery import (
+    AsyncMessageQueue,
+    AsyncOrchestrator,
+    EventBus,
+    QueuedOrchestrator,
+    QueueMessage,
+)
 
 __all__ = [
     "AgentError",

@@ -20,17 +20,20 @@ import effactor.flow._nodes as nodes
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
 from effactor.flow._arguments import is_flow
-from effactor.flow._naming import name_of
-from effactor.flow._semantics import agents, background, concurrency, failures, loops, steps
-from effactor.flow._semantics.functions import call
-from effactor.flow._semantics.place import Place
+from effactor.flow._chains import name_of
+from effactor.flow._semantics import concurrency, steps
+from effactor.flow._semantics import concurrency as agents
+from effactor.flow._semantics import concurrency as background
+from effactor.flow._semantics import steps as failures
+from effactor.flow._semantics import steps as loops
+from effactor.flow._semantics.steps import Place, call
 from effactor.programs._program import FlatMap, Named, Pure
+from effactor.programs._retries import TimedOut
 from effactor.programs._structure import FunctionValue
-from effactor.programs._timeouts import TimedOut
 
 if TYPE_CHECKING:
     from effactor.flow._flow import Flow
-    from effactor.flow._semantics.place import Meanings
+    from effactor.flow._semantics.steps import Meanings
     from effactor.programs._program import Program
 
 

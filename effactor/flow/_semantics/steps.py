@@ -1,21 +1,132 @@
-"""Run the next step: `map`, `flat_map`, `branch`, `tap`, `and_then`, `filter`, `guard`."""
+"""Run the sequential nodes of a flow: functions, next steps, recovery and loops."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+import inspect
+from copy import deepcopy
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
+import effactor.programs._retries as retries
 from effactor._quoting import quoted
-from effactor.errors import FilterFailed, GuardFailed, NoBranch
+from effactor.errors import Failed, FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._arguments import is_flow
-from effactor.flow._semantics.functions import call, test
+from effactor.flow._nodes import Continue, Done
 from effactor.programs._do import program
-from effactor.programs._program import Fail, FlatMap, fail
+from effactor.programs._environment import Call
+from effactor.programs._exits import Cancellation
+from effactor.programs._program import Fail, FlatMap, Lash, Pure, Refine, fail
+from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     import effactor.flow._nodes as nodes
-    from effactor.flow._semantics.place import Place
     from effactor.programs._do import Do
     from effactor.programs._program import Program
+
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from effactor.coordination._queue import Queue
+    from effactor.coordination._semaphore import Semaphore
+    from effactor.flow._flow import Flow
+    from effactor.programs._program import Program
+
+    Meanings: TypeAlias = Mapping[type[Any], Callable[[Any, Any, "Place"], Program[Any, Exception]]]
+
+
+class Place(NamedTuple):
+    """Where in a flow a node runs.
+
+    Attributes:
+        meanings: What each node means: a function of the node, its input and its place.
+        permits: Of the `concurrency` nodes around it, outermost first: an agent needs one of each.
+        seconds: The shortest of the timeouts around it; None if there is none.
+        background: The queue of what `notify` and `divert_to` start; None in a flow without them.
+    """
+
+    meanings: Meanings
+    permits: tuple[Semaphore, ...] = ()
+    seconds: float | None = None
+    background: Queue[Program[Any, Exception]] | None = None
+
+    def run(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
+        """Run a part of the flow here.
+
+        Returns:
+            A program that expands the part when it runs, so that no flow is too deep.
+        """
+        return FlatMap(Pure(given), lambda value: self.expand(flow, value))
+
+    def expand(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
+        """Expand one node now: for functions that a program calls while it runs.
+
+        Returns:
+            The program that it means.
+        """
+        meaning = self.meanings.get(type(flow))
+        if meaning is None:
+            kind = type(flow).__name__
+            return Fail(
+                TypeError(f"{kind} is not a node of effactor.flow; create flows with its functions")
+            )
+        return meaning(flow, given, self)
+
+
+def call(function: Callable[..., Any], *given: Any) -> Program[Any, Exception]:
+    """Call a function.
+
+    Args:
+        function: A `def` is called now, also in a dry run; an `async def` is called by the program.
+    """
+    if _is_async(function):
+        return _declared(Call(function, given, {}))
+    try:
+        answer = function(*given)
+    except Exception as error:
+        return Fail(error)
+    except BaseException as error:
+        if isinstance(error, Cancellation):
+            return _as_exception(error)
+        raise
+    if is_program(answer):
+        return _declared(answer)
+    if hasattr(answer, "__await__"):  # a lambda that calls an `async def`
+        return _declared(Call(_itself, (answer,), {}))
+    return Pure(answer)
+
+
+def test(predicate: Callable[[Any], Any], value: Any) -> Program[bool, Exception]:
+    """Call a predicate."""
+    return FlatMap(call(predicate, value), lambda answer: call(bool, answer))
+
+
+def _declared(program: Program[Any, Any]) -> Program[Any, Exception]:
+    """Make every exception of a program a failure, so that none is a defect.
+
+    A cancellation, too: it does not come from the flow, which is ended by an interrupt, but from
+    something that the function waited for and somebody else cancelled.
+    """
+    return Lash(Refine(program, (Exception, Cancellation)), _as_exception)
+
+
+def _as_exception(failure: Any) -> Program[Any, Exception]:
+    return Fail(failure if isinstance(failure, Exception) else Failed(failure))
+
+
+def _is_async(function: Any) -> bool:
+    code = getattr(function, "__code__", None)
+    if code is not None:  # the usual case, ten times as fast
+        return bool(code.co_flags & inspect.CO_COROUTINE)
+    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(
+        getattr(function, "__call__", None)  # noqa: B004 - its code is wanted
+    )
+
+
+def _itself(answer: Any) -> Any:
+    return answer
+
 
 # The first four are no do-blocks: in a flow that goes on with itself each one would stay open.
 
@@ -102,3 +213,73 @@ def guard(flow: nodes.Guard[Any, Any], given: Any, place: Place) -> Do[Any, Exce
     if not answer:
         yield from fail(GuardFailed(output))
     return output
+
+
+def recover(flow: nodes.Recover[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
+    """Return the result of the function, which receives the exception."""
+    return Lash(place.run(flow.source, given), lambda error: call(flow.handler, error))
+
+
+def recover_with(
+    flow: nodes.RecoverWith[Any, Any], given: Any, place: Place
+) -> Program[Any, Exception]:
+    """Run the other flow with the exception."""
+    return Lash(place.run(flow.source, given), lambda error: place.expand(flow.handler, error))
+
+
+def fallback_to(
+    flow: nodes.FallbackTo[Any, Any], given: Any, place: Place
+) -> Program[Any, Exception]:
+    """Run the other flow with the same input."""
+    return Lash(place.run(flow.source, given), lambda _error: place.expand(flow.fallback, given))
+
+
+def retry(flow: nodes.Retry[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
+    """Run the flow again."""
+    return retries.Retry(place.run(flow.source, given), flow.schedule)
+
+
+# Flows erase the types between their steps, as programs do.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false
+# pyright: reportUnknownVariableType=false
+
+
+@program
+def loop(flow: nodes.Loop[Any, Any], given: Any, place: Place) -> Do[Any, Exception]:
+    """Run the body until it is done."""
+    value = given
+    for _ in range(flow.max_iter):
+        step = yield from place.run(flow.body, value)
+        if isinstance(step, Done):
+            return step.value
+        if not isinstance(step, Continue):
+            msg = f"loop: body must return Continue(value) or Done(output), got {quoted(step)}"
+            yield from fail(TypeError(msg))
+        value = step.value
+    return (yield from fail(LoopExhausted(flow.max_iter, value)))
+
+
+@program
+def loop_with_state(
+    flow: nodes.LoopWithState[Any, Any], given: Any, place: Place
+) -> Do[Any, Exception]:
+    """Run the body until it is done. Each run receives the state that the last run returned."""
+    init = flow.init_state
+    # A copy, so that no run can change the first state of the next.
+    state = yield from (call(init) if callable(init) else call(deepcopy, init))
+    value = given
+    for _ in range(flow.max_iter):
+        answer = yield from place.run(flow.body, (value, state))
+        step: Any
+        step, state = answer if type(answer) is tuple and len(answer) == 2 else (None, None)  # noqa: PLR2004
+        if isinstance(step, Done):
+            return step.value
+        if not isinstance(step, Continue):
+            msg = (
+                "loop_with_state: body must return the pair of Continue(value) or Done(output) "
+                f"and a state, got {quoted(answer)}"
+            )
+            yield from fail(TypeError(msg))
+        value = step.value
+    return (yield from fail(LoopExhausted(flow.max_iter, value)))

@@ -11,10 +11,10 @@ from effactor._arguments import check_type
 from effactor._quoting import one_line, quoted
 from effactor.errors import BadFlow
 from effactor.flow._checking import check_written
+from effactor.flow._serialization.documents import TWICE, flaws, line_of
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place
 from effactor.flow._serialization.writing import to_dict
-from effactor.flow._serialization.yaml_nodes import TWICE, flaws, line_of
 
 if TYPE_CHECKING:
     from effactor.flow._checking import Problem

@@ -213,7 +213,7 @@ def registry_of(where: str, names: Any) -> Registry:
 def _always() -> tuple[Any, ...]:
     """List what every registry holds: ordinary types, and the functions of mixtures of agents."""
     from effactor import moa
-    from effactor.flow._quorum import QuorumResult
+    from effactor.flow._concurrency import QuorumResult
 
     mixtures = (moa.LayerOutput, moa.directed, moa.output, moa.result)
     return (*_TYPES, QuorumResult, *mixtures)

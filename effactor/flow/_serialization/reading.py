@@ -12,15 +12,18 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from effactor._quoting import one_line, quoted
 from effactor.errors import BadFlow
 from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
-from effactor.flow._concurrency import broadcast, first_success, race, zip_all
-from effactor.flow._loops import loop, loop_with_state
-from effactor.flow._quorum import at_least
-from effactor.flow._serialization.data import is_data, is_list, is_mapping
-from effactor.flow._serialization.endless import MOST_REPEATED, endless
+from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
+from effactor.flow._loops import agent, loop, loop_with_state, pure
+from effactor.flow._serialization.documents import (
+    MOST_REPEATED,
+    endless,
+    is_data,
+    is_list,
+    is_mapping,
+)
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.schedules import read
 from effactor.flow._serialization.writing import FORMAT
-from effactor.flow._sources import agent, pure
 from effactor.flow._step_table import OPTIONAL, STEPS
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from effactor.errors import BadFlow
 from effactor.flow._arguments import a_flow
 from effactor.flow._chains import as_read, chain_of, inside, place_of
 from effactor.flow._flow import Flow
-from effactor.flow._serialization.data import is_data, is_mapping
+from effactor.flow._serialization.documents import is_data, is_mapping
 from effactor.flow._serialization.names import qualified, registry_of
 from effactor.flow._serialization.schedules import written
 from effactor.flow._step_table import STEP_NAMES, fields_of

@@ -17,8 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from effactor.topics._broker import Listener, Output
-    from effactor.topics._subscription import Subscription
-    from effactor.topics._topic import Key, Topic
+    from effactor.topics._topic import Key, Subscription, Topic
 
 
 @final

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
-from effactor.programs._effect import Effect
+from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program

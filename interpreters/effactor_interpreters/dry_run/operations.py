@@ -25,39 +25,44 @@ from effactor.errors import (
     MissingAnswer,
     is_one_of,
 )
-from effactor.programs._effect import Perform
-from effactor.programs._mailbox import Become, Stash, Unbecome, UnstashAll
+from effactor.programs._effects import Perform
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
-from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce, Timer
+from effactor.programs._sending import (
+    Become,
+    CancelTimer,
+    ScheduleOnce,
+    Stash,
+    Timer,
+    Unbecome,
+    UnstashAll,
+)
 from effactor.programs._services import is_need
 from effactor.programs._structure import is_program
 from effactor.streams._sources import Open, Wait
 from effactor.streams._stream import unacknowledged
 from effactor.topics._operations import Publish, Subscribe, Subscribers
-from effactor.topics._subscription import Subscription
-from effactor.traces._wording import shown
+from effactor.topics._topic import Subscription
+from effactor.traces._record import shown
 from effactor_interpreters.dry_run.answers import (
     NO_STUB,
+    NO_ZERO,
     Refused,
-    resolve,
-    value_of,
-)
-from effactor_interpreters.dry_run.declarations import (
     actor_name,
     call_answer,
     effect_answer,
+    resolve,
+    value_of,
+    zero,
 )
-from effactor_interpreters.dry_run.zeros import NO_ZERO, zero
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.signals import OperationFailed
-from effactor_interpreters.fibers.synchronous import without_fibers
+from effactor_interpreters.fibers.synchronous import EPOCH, without_fibers
 from effactor_interpreters.fibers.timeouts import Sleeping
-from effactor_interpreters.fibers.virtual_clock import EPOCH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from effactor.programs._effect import Effect
+    from effactor.programs._effects import Effect
     from effactor.programs._services import Needs
     from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers

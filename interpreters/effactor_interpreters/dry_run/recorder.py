@@ -9,10 +9,9 @@ from typing import TYPE_CHECKING, Any, Final, Never
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor.traces._record import Kind, TraceRecord
-from effactor.traces._wording import sentence
+from effactor.traces._record import Kind, TraceRecord, sentence
 from effactor_interpreters.fibers.signals import FUEL, Abandoned
-from effactor_interpreters.fibers.virtual_clock import VirtualOwner
+from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
     from effactor.errors import Deadlock

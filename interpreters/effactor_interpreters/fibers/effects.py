@@ -15,7 +15,7 @@ from effactor_interpreters.fibers.signals import SUSPENDED
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._effect import Perform
+    from effactor.programs._effects import Perform
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -22,19 +22,20 @@ from effactor._quoting import quoted
 from effactor.errors import Failed
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._program import Block, Fail, FlatMap, Map, Program, Pure
-from effactor_interpreters.fibers.branches import abandon, branches_of, interrupt
 from effactor_interpreters.fibers.frames import (
     BLOCK,
     EFFECTS,
     FLATMAP,
     MAP,
     SCOPE,
+    abandon,
+    branches_of,
     close,
     enter,
+    interrupt,
     leave,
     unwind,
 )
-from effactor_interpreters.fibers.notes import note
 from effactor_interpreters.fibers.scopes import Scope
 from effactor_interpreters.fibers.signals import (
     DEFECT,
@@ -49,8 +50,10 @@ from effactor_interpreters.fibers.signals import (
     SUSPENDED,
     Interruption,
     OperationFailed,
+    lost,
+    note,
+    together,
 )
-from effactor_interpreters.fibers.suppressed import lost, together
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

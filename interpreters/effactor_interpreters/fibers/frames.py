@@ -1,14 +1,11 @@
-"""Frames: what a fiber has still to do after the node that it evaluates.
+"""Frames: what a fiber has still to do, and how it is interrupted with its branches.
 
 Each frame is `(kind, payload, next frame)`. A node that surrounds another pushes one. A result is
 returned to the frame; a failure, defect or interrupt unwinds it. The frequent
 kinds, of `map`, `bind` and do-blocks, are left in the fiber's own loop.
-"""
 
-# Programs erase the types between their steps, so frames hold values of any type.
-# pyright: reportUnknownArgumentType=false
-# pyright: reportUnknownMemberType=false
-# pyright: reportUnknownVariableType=false
+A branch may itself wait for branches, thousands deep, so nothing here recurses.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +31,6 @@ from effactor.programs._program import (
 )
 from effactor.programs._resources import Bracket, Ensure, OnInterrupt, Scoped, Uninterruptible
 from effactor_interpreters.fibers.effects import RewritingTable
-from effactor_interpreters.fibers.notes import note, set_context
 from effactor_interpreters.fibers.scopes import AmongHandlers, Scope
 from effactor_interpreters.fibers.signals import (
     DEFECT,
@@ -45,13 +41,23 @@ from effactor_interpreters.fibers.signals import (
     NAMES,
     SUCCESS,
     Interruption,
+    lost,
+    note,
+    set_context,
 )
-from effactor_interpreters.fibers.suppressed import lost
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
+    from types import GeneratorType
 
-    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.fiber import Fiber, Pending
+
+
+# Programs erase the types between their steps, so frames hold values of any type.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false
+# pyright: reportUnknownVariableType=false
+
 
 # Kinds of frames.
 FLATMAP: Final = 0
@@ -346,3 +352,76 @@ def as_exception(kind: int, error: Any) -> BaseException:
         return Failed(error)
     exception: BaseException = error
     return exception
+
+
+def branches_of(pending: Pending | None) -> Sequence[Fiber]:
+    """List the branches that still run, if *pending* is a wait for branches; else none."""
+    branches = getattr(pending, "branches", None)
+    found: Sequence[Fiber] = () if branches is None else branches()
+    return found
+
+
+def interrupt(fibers: Sequence[Fiber]) -> None:
+    """Interrupt fibers, in order, each together with the branches that it waits for.
+
+    Those that have ended, or know already, are left alone.
+    """
+    left = list(reversed(fibers))
+    while left:
+        fiber = left.pop()
+        if fiber.outcome is None and not fiber.interrupted:
+            fiber.interrupted = True
+            left.extend(reversed(fiber.let_go()))
+
+
+def abandon(fiber: Fiber) -> None:
+    """Close the open do-blocks of a fiber, its branches and forks: they never run again.
+
+    Nothing that a block yields while it is closed is performed; one that insists on
+    yielding is left to the garbage collector.
+    """
+    left = [fiber]
+    cut: list[Frame] = []
+    while left:
+        frames, others = left.pop().cut_off()
+        cut.append(frames)
+        left.extend(reversed(others))
+    for frames in reversed(cut):  # the last started branch is closed first
+        while frames is not None:
+            kind, payload, frames = frames  # noqa: PLW2901 - a linked list
+            if kind == BLOCK:
+                _close(payload)
+
+
+def _close(block: GeneratorType[Any, Any, Any]) -> None:
+    """Close a block: it may yield once in each `finally` that it is in."""
+    for _ in range(_FINALLY):
+        try:
+            block.close()
+        except (KeyboardInterrupt, SystemExit):
+            raise
+        except BaseException:  # noqa: S110 - a block that is closed may raise anything
+            pass
+        if block.gi_frame is None:
+            return
+
+
+_FINALLY: Final = 100
+"""Times that a block is closed at most."""
+
+
+def leaves(fibers: Sequence[Fiber], most: int) -> list[Pending]:
+    """List what fibers wait for in the end, *most* at most: for branches what those wait for.
+
+    Branches that are ready to go on wait for nothing.
+    """
+    left = list(reversed(fibers))
+    found: list[Pending] = []
+    while left and len(found) < most:
+        pending = left.pop().pending
+        inside = branches_of(pending)
+        if inside:
+            left.extend(reversed(inside))
+        elif pending is not None:
+            found.append(pending)
+    return found

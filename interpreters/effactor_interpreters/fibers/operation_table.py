@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._effect import Perform
+from effactor.programs._effects import Perform
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.forks import FORKS
+from effactor_interpreters.fibers.forks import FORKS, STREAM_FORKS
 from effactor_interpreters.fibers.parallel import PARALLEL
-from effactor_interpreters.fibers.stream_forks import STREAM_FORKS
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
 if TYPE_CHECKING:

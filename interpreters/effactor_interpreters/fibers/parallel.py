@@ -28,10 +28,15 @@ from effactor.programs._parallel import (
 )
 from effactor.programs._program import FlatMap, Program, Pure
 from effactor.programs._sending import AskEphemeral
-from effactor_interpreters.fibers.branches import interrupt, leaves
-from effactor_interpreters.fibers.notes import set_context
-from effactor_interpreters.fibers.signals import FATAL, LATER, AtOnce, OperationFailed
-from effactor_interpreters.fibers.suppressed import together
+from effactor_interpreters.fibers.frames import interrupt, leaves
+from effactor_interpreters.fibers.signals import (
+    FATAL,
+    LATER,
+    AtOnce,
+    OperationFailed,
+    set_context,
+    together,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence

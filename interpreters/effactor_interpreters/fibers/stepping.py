@@ -14,7 +14,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.errors import UnhandledEffect
-from effactor.programs._effect import Perform
+from effactor.programs._effects import Perform
 from effactor.programs._environment import Sleep
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs._operation import Operation
@@ -22,7 +22,7 @@ from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.operation_table import ENGINE
-from effactor_interpreters.fibers.virtual_clock import VirtualOwner
+from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
     from collections.abc import Callable

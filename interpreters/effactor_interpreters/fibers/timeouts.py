@@ -8,10 +8,10 @@ from effactor.errors import Timeout
 from effactor.programs._exits import Died, FailedWith
 from effactor.programs._names import name_of
 from effactor.programs._program import Pure
-from effactor.programs._timeouts import Deadline as DeadlineNode
-from effactor.programs._timeouts import TimedOut
-from effactor_interpreters.fibers.branches import leaves
+from effactor.programs._retries import Deadline as DeadlineNode
+from effactor.programs._retries import TimedOut
 from effactor_interpreters.fibers.fiber import Deadline
+from effactor_interpreters.fibers.frames import leaves
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -4,30 +4,34 @@ from __future__ import annotations
 
 import asyncio
 import random
+import signal
+import sys
+import threading
 import time
+import warnings
+import weakref
 from collections import deque
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor_interpreters.fibers.notes import reported
-from effactor_interpreters.live.loop_end import LoopEnd
-from effactor_interpreters.live.signals import heard
+from effactor_interpreters.fibers.signals import reported
 from effactor_interpreters.runtime.dispatch.dispatchers import outside_threads
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.mailbox.open_mailbox import asker_left
+from effactor_interpreters.runtime.scheduling.scheduler import elsewhere
 from effactor_interpreters.runtime.scheduling.states import IDLE
-from effactor_interpreters.runtime.scheduling.thread_check import elsewhere
-from effactor_interpreters.runtime.shutdown.quiescence import Rest
-from effactor_interpreters.runtime.system.names import Names
+from effactor_interpreters.runtime.shutdown.gate import Rest, abandon
+from effactor_interpreters.runtime.system.registry import Names
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import AsyncGenerator, Callable, Generator
     from concurrent.futures import Executor, Future
     from contextlib import AbstractContextManager
 
@@ -35,6 +39,127 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System
+
+
+_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+
+# Signals are the process's, and each has one handler: here it calls all who listen.
+_listeners: Final[list[Callable[[str], object]]] = []
+_before: Final[dict[signal.Signals, Any]] = {}
+
+
+@contextmanager
+def heard(loop: asyncio.AbstractEventLoop, callback: Callable[[str], object]) -> Generator[None]:
+    """Call a function at each of these signals, in place of what they do otherwise."""
+    if threading.current_thread() is not threading.main_thread():
+        raise RuntimeError(
+            "serve: only the main thread receives signals, but this event loop runs in another "
+            "thread; wait for the signal in the main thread, and await system.shutdown() here"
+        )
+
+    def listener(name: str) -> None:
+        loop.call_soon_threadsafe(callback, name)
+
+    if not _listeners:
+        # Not `loop.add_signal_handler`: Windows has none, and it forgets what was there before.
+        _before.update({number: signal.signal(number, _came) for number in _SIGNALS})
+    _listeners.append(listener)
+    try:
+        yield
+    finally:
+        _listeners.remove(listener)
+        if not _listeners:
+            for number, handler in _before.items():
+                signal.signal(number, signal.SIG_DFL if handler is None else handler)
+
+
+def _came(number: int, _frame: Any) -> None:
+    for listener in _listeners:
+        listener(signal.Signals(number).name)
+
+
+class LoopEnd:
+    """Ends a system with its loop, and says so, unless it was shut down before.
+
+    `asyncio.run` closes the asynchronous generators of its loop before the loop
+    itself. One of them is this object's: it shuts the system down while handlers can
+    still clean up. Who closes a loop without `loop.shutdown_asyncgens()` leaves only
+    garbage collection to notice; then what waits is closed without a chance to await.
+    """
+
+    def __init__(self, system: System) -> None:
+        """Begin to watch; the loop of the system must be running."""
+        self._system = system
+        self._over = False
+        self._generator = _until_closed(weakref.ref(self))
+        # Its first step makes the loop know it, and waits for nothing.
+        try:
+            self._generator.__anext__().send(None)
+        except StopIteration:
+            pass
+
+    def release(self) -> None:
+        """Stop watching: the system was shut down."""
+        if not self._over:
+            self._over = True
+            try:
+                self._generator.aclose().send(None)
+            except StopIteration:
+                pass
+
+    async def loop_closes(self) -> None:
+        """End the system while its loop still runs."""
+        if self._over:
+            return
+        self._over = True
+        system = self._system
+        warning = _warning(system)
+        await system.public.shutdown(timeout=0.0)
+        if warning:
+            warnings.warn(warning, RuntimeWarning, stacklevel=2)
+
+    def loop_is_closed(self) -> None:
+        """End the system although its loop is closed already."""
+        if self._over:
+            return
+        self.release()
+        system = self._system
+        warning = _warning(system)
+        system.start_nothing_more()
+        abandon(system)
+        if warning:
+            warnings.warn(warning, RuntimeWarning, stacklevel=2)
+
+    def __del__(self) -> None:
+        """Notice that system and loop are garbage; `_system` is, too, but whole."""
+        if not self._over and not sys.is_finalizing():
+            self.loop_is_closed()
+
+
+def _warning(system: System) -> str:
+    """Say what is wrong; nothing, if it is a private system that is idle: it loses nothing."""
+    if not system.is_private:
+        return (
+            f"the actor system {system.name!r} was not shut down before its event loop closed or "
+            'the system was deleted; write "async with ActorSystem(...) as system", or "await '
+            'system.shutdown()"'
+        )
+    busy = [cell.full_path for cell in system.cells.values() if cell.state != IDLE]
+    if not busy:
+        return ""
+    return (
+        f'{busy[0]} was still running when its event loop closed; write "await ref.stop()" and '
+        '"await ref.join()"'
+    )
+
+
+async def _until_closed(end: weakref.ref[LoopEnd]) -> AsyncGenerator[None]:
+    try:
+        yield
+    finally:
+        watching = end()
+        if watching is not None:
+            await watching.loop_closes()
 
 
 @final

@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor.actors._remote_address import RemoteAddress, remote_address
 from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull
 from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.client import CONNECTING, MODEL
-from effactor_interpreters.brokers.redis.json import encode
+from effactor_interpreters.brokers.redis.client import CONNECTING, MODEL, encode
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.remote.encoding import write, write_options
 from effactor_interpreters.remote.hosted import HostedActors

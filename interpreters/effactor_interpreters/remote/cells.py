@@ -8,7 +8,7 @@ from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
-from effactor.programs._arguments import check_options
+from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -19,7 +19,7 @@ from effactor_interpreters.runtime.messages.replies import (
     outcome,
     when_settled,
 )
-from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.states import SUSPENDED
 
 if TYPE_CHECKING:

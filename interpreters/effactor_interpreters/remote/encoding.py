@@ -14,8 +14,7 @@ from effactor._type_hints import module_of
 from effactor.actors._message import declared
 from effactor.errors import AskFailed, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
-from effactor_interpreters.brokers.redis.json import decode, encode
-from effactor_interpreters.brokers.redis.packing import pack, unpack
+from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions

@@ -14,12 +14,12 @@ from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
 from effactor_interpreters.runtime.messages.replies import ROOM_OF
-from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.scheduling.states import stopped_error
 
 if TYPE_CHECKING:
     from effactor.topics._topic import Topic
     from effactor_interpreters.brokers.redis.broker import RedisBroker
-    from effactor_interpreters.remote.redis_mailbox import RedisMailbox
+    from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 _PAUSE: Final = 0.1

@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import AskLost, Failed
-from effactor_interpreters.brokers.redis.json import encode
+from effactor_interpreters.brokers.redis.client import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
 from effactor_interpreters.runtime.messages.replies import Callback, handler_failed
-from effactor_interpreters.runtime.streamed_replies.producer import END
+from effactor_interpreters.runtime.streamed_replies.stream import END
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.actors._ids import VirtualId
-from effactor.actors._registry_store import RegistryStore
+from effactor.actors._virtual import RegistryStore, VirtualId
 from effactor.errors import ActiveElsewhere
 from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.packing import pairs
+from effactor_interpreters.brokers.redis.client import pairs
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.names import Names
+    from effactor_interpreters.runtime.system.registry import Names
     from effactor_interpreters.runtime.system.system import System
 
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor_interpreters.testing.hits import collected
 from effactor_interpreters.testing.options import add_options, check_configuration
+from effactor_interpreters.testing.session_summary import collected
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -50,7 +50,7 @@ def sim(request: pytest.FixtureRequest) -> Simulation:
     A test with this fixture, `def` or `async def`, is a scenario. It runs again for each schedule,
     with new fixtures, and fails if one schedule fails.
     """
-    from effactor_interpreters.testing.fixtures import SIM
+    from effactor_interpreters.testing.scenarios import SIM
 
     simulation: Simulation | None = request.node.stash.get(SIM, None)
     if simulation is None:
@@ -89,8 +89,8 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     options = item.config.option
     asked = takes_sim or (is_async and item.get_closest_marker("explore") is not None)
     if asked or (is_async and (options.explore or options.effactor_replay)):
-        from effactor_interpreters.testing.finding import Finding
         from effactor_interpreters.testing.scenario_runs import run_test, set_up
+        from effactor_interpreters.testing.session_summary import Finding
 
         finding = item.stash[_FINDING] = Finding()
         vars(item)["setup"] = partial(set_up, item)
@@ -104,7 +104,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     with collected() as hits:
         result = yield
     if hits:
-        from effactor_interpreters.testing.finding import Finding
+        from effactor_interpreters.testing.session_summary import Finding
 
         item.stash[_FINDING] = Finding(hits)
     return result

@@ -24,18 +24,16 @@ from effactor_interpreters.simulation.sandbox.guard import is_machinery
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
-from effactor_interpreters.testing.fixtures import AsyncFixtures, make_shared, renew
-from effactor_interpreters.testing.kept_tokens import guided
 from effactor_interpreters.testing.options import settings_of
-from effactor_interpreters.testing.progress import Progress
-from effactor_interpreters.testing.regressions import Entry, kept
-from effactor_interpreters.testing.scenarios import scenario_of
+from effactor_interpreters.testing.regressions import Entry, guided, kept
+from effactor_interpreters.testing.scenarios import AsyncFixtures, make_shared, renew, scenario_of
+from effactor_interpreters.testing.session_summary import Progress
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor_interpreters.testing.finding import Finding
     from effactor_interpreters.testing.scenarios import TestScenario
+    from effactor_interpreters.testing.session_summary import Finding
 
 _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 """Properties that one test of the suite is to fulfil, and not each."""

@@ -1,16 +1,135 @@
-"""`Told`: collect the failures of a pytest session, save their tokens, and print a summary."""
+"""Report on a pytest session: progress, findings, saved tokens and the summary.
+
+Hypothesis makes these worlds inside of the test, and they know nothing of pytest.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from time import perf_counter
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from effactor_interpreters.testing.finding import finding_of
-from effactor_interpreters.testing.regressions import change
+from effactor_interpreters.testing.regressions import Entry, as_data, change, from_data
 
 if TYPE_CHECKING:
-    from effactor_interpreters.testing.finding import Finding
+    from collections.abc import Callable, Generator, Mapping
+
+
+@dataclass(slots=True)
+class Finding:
+    """What the exploration of one test found.
+
+    Attributes:
+        hits: How often each `sometimes` was true, by name.
+        notes: What the session must tell at its end, whether the test passes or not.
+        failed: Tokens to keep.
+        fixed: Kept tokens that do not fail any more.
+        story: The failure in one screen; empty if there was none.
+    """
+
+    hits: dict[str, int] = field(default_factory=dict[str, int])
+    notes: list[str] = field(default_factory=list[str])
+    failed: list[Entry] = field(default_factory=list[Entry])
+    fixed: list[Entry] = field(default_factory=list[Entry])
+    story: str = ""
+
+    def as_data(self) -> dict[str, Any]:
+        """Put it into what a report can carry from one process to another."""
+        return {
+            "hits": self.hits,
+            "notes": self.notes,
+            "failed": as_data(self.failed),
+            "fixed": as_data(self.fixed),
+        }
+
+
+def finding_of(data: Mapping[str, Any]) -> Finding:
+    """Take a finding out of a report."""
+    return Finding(
+        dict(data["hits"]),
+        list(data["notes"]),
+        from_data(data["failed"]),
+        from_data(data["fixed"]),
+    )
+
+
+_counts: ContextVar[dict[str, int] | None] = ContextVar("effactor_hits", default=None)
+
+
+@contextmanager
+def collected() -> Generator[dict[str, int]]:
+    """Collect what is noted meanwhile."""
+    counts: dict[str, int] = {}
+    token = _counts.set(counts)
+    try:
+        yield counts
+    finally:
+        _counts.reset(token)
+
+
+def note(hits: Mapping[str, int]) -> None:
+    """Add those of one run, if anybody collects them."""
+    counts = _counts.get()
+    if counts is not None:
+        for name, count in hits.items():
+            counts[name] = counts.get(name, 0) + count
+
+
+PATIENCE: Final = 3.0
+"""Seconds of silence."""
+
+_EVERY: Final = {True: 0.5, False: 10.0}
+"""Seconds between two lines, by whether it is a terminal, where a line replaces the last."""
+
+
+class Progress:
+    """Says how far an exploration has come; a callable for `explore(progress=)`.
+
+    Args:
+        schedules: How many there will be at most.
+        clock: Tells the seconds.
+    """
+
+    def __init__(
+        self,
+        write: Callable[[str], object],
+        test: str,
+        schedules: int,
+        *,
+        live: bool,
+        clock: Callable[[], float] = perf_counter,
+    ) -> None:
+        self._write = write
+        self._test = test
+        self._schedules = schedules
+        self._live = live
+        self._clock = clock
+        self._began = clock()
+        self._next = self._began + PATIENCE
+        self._width = 0
+
+    def __call__(self, runs: int, _steps: int) -> None:
+        """Write a line if it is time to."""
+        now = self._clock()
+        if now < self._next:
+            return
+        self._next = now + _EVERY[self._live]
+        speed = runs / (now - self._began)
+        line = f"{self._test}: {runs:,} of {self._schedules:,} schedules, {speed:,.0f}/s"
+        if self._live:
+            self._write("\r" + line.ljust(self._width))
+        else:
+            self._write(("" if self._width else "\n") + line + "\n")
+        self._width = len(line)
+
+    def end(self) -> None:
+        """Wipe the line away."""
+        if self._live and self._width:
+            self._write("\r" + " " * self._width + "\r")
 
 
 class Told:

@@ -9,31 +9,22 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor import (
-    Actor,
-    ActorRef,
-    AskFailed,
-    Do,
-    MailboxFull,
-    MemoryMailbox,
-    Message,
-    Program,
-    free_ask,
-    free_call,
-    free_now,
-    free_sleep,
-    free_tell,
-    handler,
-    program,
-    pure,
-)
-from effactor.interpreters import Faults
-from effactor.programs import buggify
+from effactor.actors._actor import Actor
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed, MailboxFull
+from effactor.faults._budget import Faults
+from effactor.programs._do import Do, program
+from effactor.programs._environment import buggify, free_call, free_now, free_sleep
+from effactor.programs._program import Program, pure
+from effactor.programs._sending import free_ask, free_tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import Simulation
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 @dataclass(frozen=True)

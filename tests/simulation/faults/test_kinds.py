@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 from simulation.faults.programs import CASES
 
-from effactor.interpreters import explore, replay
+from effactor_interpreters.simulation.exploration.explore import explore
+from effactor_interpreters.simulation.exploration.replay import replay
 
 IDS = [case[0] for case in CASES]
 

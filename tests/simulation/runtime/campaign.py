@@ -32,7 +32,8 @@ from simulation.runtime import (
 )
 from simulation.runtime.play import Play
 
-from effactor.interpreters import Failure, Simulation, explore
+from effactor_interpreters.simulation.exploration.explore import Failure, explore
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 Scenario = Callable[[Play], Coroutine[Any, Any, None]]
 

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.topics import LEASE
 
-from effactor.interpreters import ActorSystem, RedisBroker, RedisModel
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.brokers.redis.model import RedisModel
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play

@@ -8,10 +8,15 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.ledger import GONE, Pending
 from simulation.runtime.messages import Job
 
-from effactor import ActorStopped, AskTimeout, MailboxFull, MessageDropped, Unhandled
-from effactor.errors import AskCancelled
-from effactor_interpreters.runtime.scheduling.closed_mailbox import Closed
-from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor.errors import (
+    ActorStopped,
+    AskCancelled,
+    AskTimeout,
+    MailboxFull,
+    MessageDropped,
+    Unhandled,
+)
+from effactor_interpreters.runtime.scheduling.states import STOPPED, Closed
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

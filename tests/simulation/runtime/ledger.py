@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, SendOptions
-from effactor.actors import CancellationToken
+from effactor.actors._actor import Actor
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._ref import ActorRef
 from effactor.errors import Violation
 
 if TYPE_CHECKING:

@@ -9,21 +9,26 @@ from simulation.runtime.messages import Act, Boom, Halt, Quick, Skip, Up
 from simulation.runtime.workers import Keeper, Worker
 from typing_extensions import override
 
-from effactor import (
-    ActorRef,
+from effactor.actors._handler import handler
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._message import Terminated
+from effactor.actors._ref import ActorRef
+from effactor.actors._stopping import (
     AfterIdle,
     AfterMessage,
-    AllForOneStrategy,
-    Directive,
-    MemoryMailbox,
-    OneForOneStrategy,
+    ShutdownManner,
     StopMode,
     StopPolicy,
-    Terminated,
-    handler,
-    spaced,
+    When,
 )
-from effactor.actors import RestForOneStrategy, ShutdownManner, SupervisorStrategy, When
+from effactor.actors._supervision import (
+    AllForOneStrategy,
+    Directive,
+    OneForOneStrategy,
+    RestForOneStrategy,
+    SupervisorStrategy,
+)
+from effactor.schedules._basic import spaced
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life

@@ -11,14 +11,15 @@ from simulation.runtime.cluster import LOSSES, PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE, TRIES, Clerk, Hearer, Note, Record
 from typing_extensions import override
 
-from effactor.topics import Subscription, free_subscribe, topic
+from effactor.topics._operations import free_subscribe
+from effactor.topics._topic import Subscription, topic
 
 if TYPE_CHECKING:
     from simulation.runtime.cluster import Process
     from simulation.runtime.play import Play
 
-    from effactor import ActorSystem
-    from effactor.topics import Topic
+    from effactor.topics._topic import Topic
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 GROUPS: Final = ("billing", "audit")
 MESSAGES: Final = 3

@@ -16,7 +16,9 @@ from simulation.runtime import cluster, redis, remote, stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
 
-from effactor.interpreters import Simulation, replay, simulate
+from effactor_interpreters.simulation.exploration.replay import replay
+from effactor_interpreters.simulation.scenario.run import simulate
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {

@@ -10,18 +10,12 @@ from simulation.runtime.mail import Drops, Passes
 from simulation.runtime.workers import Worker
 from typing_extensions import override
 
-from effactor import (
-    AfterIdle,
-    AllForOneStrategy,
-    MemoryMailbox,
-    OneForOneStrategy,
-    SendOptions,
-    StopMode,
-    StopPolicy,
-    pool,
-    spaced,
-)
-from effactor.actors import CancellationToken, RestForOneStrategy
+from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._pool import pool
+from effactor.actors._stopping import AfterIdle, StopMode, StopPolicy
+from effactor.actors._supervision import AllForOneStrategy, OneForOneStrategy, RestForOneStrategy
+from effactor.schedules._basic import spaced
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
@@ -12,18 +12,64 @@ from effactor._arguments import count, number
 from effactor._quoting import quoted
 from effactor.topics._broker import Broker
 from effactor.topics._codecs import Codec
-from effactor_interpreters.brokers.redis.client import redis_clients
+from effactor_interpreters.brokers.redis.client import (
+    decode,
+    encode,
+    pack,
+    pairs,
+    redis_clients,
+    unpack,
+    wrong_partitions,
+)
 from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
-from effactor_interpreters.brokers.redis.json import decode, encode
-from effactor_interpreters.brokers.redis.packing import pack, pairs, unpack, wrong_partitions
 from effactor_interpreters.brokers.redis.session import Session
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.topics._broker import Listener, Member
-    from effactor.topics._subscription import Subscription
-    from effactor.topics._topic import Key, Topic
+    from effactor.topics._topic import Key, Subscription, Topic
+
+
+class Lag(NamedTuple):
+    """How far a consumer group is behind in a partition.
+
+    Attributes:
+        topic: Name of the topic.
+        group: Name of the group.
+        partition: Number of the partition.
+        behind: How many messages it has not acknowledged.
+        members: How many members the group has, for all partitions.
+    """
+
+    topic: str
+    group: str
+    partition: int
+    behind: int
+    members: int
+
+
+async def lag(session: Session) -> list[Lag]:
+    """List all groups, by topic, group and partition."""
+    (topics,) = await session.call(("SMEMBERS", f"{session.prefix}topics"))
+    found: list[Lag] = []
+    for name in sorted(topics):
+        log = f"{session.prefix}topic:{name.decode()}"
+        counts, groups = await session.call(("HGETALL", log), ("HGETALL", f"{log}:groups"))
+        ends = dict(pairs(counts))
+        for group, state in pairs(groups):
+            rules = decode(state)
+            found += [
+                Lag(
+                    name.decode(),
+                    group.decode(),
+                    partition,
+                    int(ends.get(str(partition).encode(), 0)) - first,
+                    len(rules.get("members", ())),
+                )
+                for partition, first in enumerate(rules["next"])
+            ]
+    return sorted(found)
 
 
 class Extension(Protocol):

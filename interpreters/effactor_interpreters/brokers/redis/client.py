@@ -1,4 +1,8 @@
-"""`Client`: the interface for all commands to a Redis server."""
+"""`Client`, the interface for all commands to a Redis server, and the format of messages.
+
+The classes for Redis can be imported without msgspec, so that `help` works. Creating them says what
+to install.
+"""
 
 from __future__ import annotations
 
@@ -7,10 +11,61 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from urllib.parse import urlsplit
 
 from effactor._quoting import quoted
-from effactor_interpreters.brokers.redis.json import require_msgspec
+from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
+
+    from effactor.topics._topic import Topic
+
+
+if TYPE_CHECKING:
+    from msgspec.json import decode, encode
+else:
+    try:
+        from msgspec.json import decode, encode
+    except ModuleNotFoundError:
+        decode = encode = None
+
+__all__ = ["decode", "encode"]
+
+
+def require_msgspec(where: str) -> None:
+    """Raise the error that says what to install if msgspec is missing."""
+    if not callable(encode):
+        raise ModuleNotFoundError(
+            f"{where} needs msgspec: pip install 'effactor[redis]'", name="msgspec"
+        )
+
+
+def pack(encoded: Encoded) -> bytes:
+    """Write a message: the name of its type, a line feed, and its JSON."""
+    return encoded.type_name.encode() + b"\n" + encoded.data
+
+
+def unpack(packed: bytes) -> Encoded:
+    """Return the message again."""
+    name, _, data = packed.partition(b"\n")
+    return Encoded(name.decode(), data)
+
+
+def to_bytes(value: Any) -> bytes:
+    """Write a part of a command."""
+    return value if isinstance(value, bytes) else str(value).encode()
+
+
+def pairs(flat: list[bytes]) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the pairs of a list that Redis gives instead of a dict."""
+    return zip(flat[::2], flat[1::2], strict=True)
+
+
+def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
+    """Return the error for a topic that others use with another number of partitions."""
+    return ValueError(
+        f"topic {topic.name!r} has {known} partitions, not {topic.partitions}; use the same number "
+        "everywhere"
+    )
+
 
 MODEL: Final = "a model"
 """The address of a model of a server."""

@@ -9,8 +9,7 @@ from hashlib import sha1
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
-from effactor_interpreters.brokers.redis.client import CommandFailed
-from effactor_interpreters.brokers.redis.packing import to_bytes
+from effactor_interpreters.brokers.redis.client import CommandFailed, to_bytes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

@@ -8,10 +8,8 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
 
-from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed
-from effactor_interpreters.brokers.redis.inbox import ProcessInbox
-from effactor_interpreters.brokers.redis.packing import to_bytes
-from effactor_interpreters.brokers.redis.presence import BEATS, Presence
+from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, to_bytes
+from effactor_interpreters.brokers.redis.inbox import BEATS, Presence, ProcessInbox
 from effactor_interpreters.brokers.redis.script import FORMAT, SCRIPT, SHA
 
 if TYPE_CHECKING:

@@ -21,8 +21,8 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
-from effactor.programs._arguments import check_stop_mode
 from effactor.programs._exits import Interrupted
+from effactor.programs._operation import check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Deadline, Fiber
 from effactor_interpreters.fibers.signals import FATAL
@@ -30,9 +30,9 @@ from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope,
     ask_in_envelope_nowait,
+    join,
     tell_in_envelope,
 )
-from effactor_interpreters.runtime.asking.asker import join
 from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
 from effactor_interpreters.runtime.dispatch.suspension import step, suspend
@@ -61,17 +61,15 @@ from effactor_interpreters.runtime.messages.system_messages import (
     StopRequest,
     SystemMessage,
 )
-from effactor_interpreters.runtime.middleware.slow_handlers import timed_program
-from effactor_interpreters.runtime.scheduling.closed_mailbox import (
-    Closed,
-    stopped_error,
-    why_stopped,
+from effactor_interpreters.runtime.middleware.pipeline import timed_program
+from effactor_interpreters.runtime.scheduling.current_task import (
+    TaskProtocol,
+    coroutine,
+    current_tasks,
+    known_as,
 )
-from effactor_interpreters.runtime.scheduling.cold_state import ColdState, instance_of
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine, known_as
-from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.run import FiberOwner
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD, check_here
 from effactor_interpreters.runtime.scheduling.states import (
     IDLE,
     NO_MESSAGE,
@@ -81,9 +79,12 @@ from effactor_interpreters.runtime.scheduling.states import (
     STASHED,
     STOPPED,
     SUSPENDED,
+    Closed,
+    ColdState,
+    instance_of,
+    stopped_error,
+    why_stopped,
 )
-from effactor_interpreters.runtime.scheduling.task_protocol import TaskProtocol
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
 from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
 
 if TYPE_CHECKING:

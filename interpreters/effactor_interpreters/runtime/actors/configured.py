@@ -22,9 +22,13 @@ from effactor.actors._spawn_options import DEFAULT
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
-from effactor_interpreters.runtime.asking.ask import ask_in_envelope, awaiting, tell_in_envelope
-from effactor_interpreters.runtime.asking.asker import Asker
-from effactor_interpreters.runtime.asking.deadlines import patience
+from effactor_interpreters.runtime.asking.ask import (
+    Asker,
+    ask_in_envelope,
+    awaiting,
+    patience,
+    tell_in_envelope,
+)
 from effactor_interpreters.runtime.asking.inline import begin, enter
 from effactor_interpreters.runtime.dispatch.driver import BATCH
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
@@ -41,10 +45,9 @@ from effactor_interpreters.runtime.messages.replies import (
 )
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.runtime.middleware.chain import Chain
-from effactor_interpreters.runtime.scheduling.closed_mailbox import Closed
-from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
-from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED
+from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED, Closed
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator

@@ -9,9 +9,9 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Never
 
 from effactor._arguments import waiting_time
-from effactor.programs._arguments import check_stop_mode
+from effactor.programs._operation import check_stop_mode
 from effactor_interpreters.runtime.messages.dead_letters import NOBODY
-from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
 
 if TYPE_CHECKING:

@@ -12,16 +12,15 @@ from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope,
     ask_in_envelope_nowait,
     awaiting,
+    patience,
     tell_in_envelope,
 )
-from effactor_interpreters.runtime.asking.deadlines import patience
 from effactor_interpreters.runtime.asking.inline import begin, enter, waiting
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import WORK
 from effactor_interpreters.runtime.messages.replies import Wait, wait_for
-from effactor_interpreters.runtime.scheduling.coroutines import known_as
-from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks, known_as
 from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, MANY_TOLD_MASK
 from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING
 

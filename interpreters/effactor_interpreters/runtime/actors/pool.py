@@ -14,7 +14,7 @@ from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Generator

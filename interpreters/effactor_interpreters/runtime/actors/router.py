@@ -17,12 +17,12 @@ from typing_extensions import override
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import Asked
 from effactor_interpreters.runtime.dispatch.driver import BATCH
-from effactor_interpreters.runtime.lifecycle.unstarted import Unstarted
+from effactor_interpreters.runtime.lifecycle.instance import Unstarted
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.replies import Phase, Wait, redirect, wait_for
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import IDLE, NO_MESSAGE, QUEUED, STOPPED
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.scheduling.cold_state import ColdState
+    from effactor_interpreters.runtime.scheduling.states import ColdState
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 

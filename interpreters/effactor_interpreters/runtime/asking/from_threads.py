@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.asking.deadlines import patience
+from effactor_interpreters.runtime.asking.ask import patience
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.dispatch.suspension import suspend
-from effactor_interpreters.runtime.mailbox.stash import keep
+from effactor_interpreters.runtime.mailbox.open_mailbox import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK

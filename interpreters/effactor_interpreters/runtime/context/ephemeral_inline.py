@@ -23,13 +23,12 @@ from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.asking.ask import awaiting
 from effactor_interpreters.runtime.asking.inline import begin, waiting
-from effactor_interpreters.runtime.context.ask import EphemeralAsk
+from effactor_interpreters.runtime.context.ephemeral_ask import EphemeralAsk
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.messages.outcomes import WORK, as_failure
-from effactor_interpreters.runtime.scheduling.closed_mailbox import Closed
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, RESERVE
-from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED
+from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED, Closed
 
 if TYPE_CHECKING:
     from effactor.programs._sending import AskEphemeral

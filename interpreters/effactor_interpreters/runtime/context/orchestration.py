@@ -13,9 +13,9 @@ from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, BranchesFailed
-from effactor.programs._arguments import check_options, check_spawn
 from effactor.programs._exits import FailedWith, Interrupted
 from effactor.programs._lifecycle import Lookup
+from effactor.programs._operation import check_options, check_spawn
 from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
 from effactor.programs._program import Fail, FlatMap, Lash
 from effactor.programs._replies import CREDITS
@@ -23,14 +23,12 @@ from effactor.programs._sending import Ask, AskEphemeral
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.signals import LATER, AtOnce, OperationFailed
 from effactor_interpreters.fibers.synchronous import answer_of, as_exception
-from effactor_interpreters.runtime.context.inputs import messages_for
-from effactor_interpreters.runtime.context.stream import ChildStream
+from effactor_interpreters.runtime.context.ephemeral_ask import ChildStream, messages_for
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.replies import ProgramWait, wait_for
-from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.scheduling.run import end_of
-from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.scheduling.states import STOPPED, why_stopped
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -10,17 +10,16 @@ from typing_extensions import override
 from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
-from effactor.programs._arguments import a_ref
-from effactor.programs._scheduled_messages import CancelTimer, ScheduleOnce, Timer
+from effactor.programs._operation import a_ref
+from effactor.programs._sending import CancelTimer, ScheduleOnce, Timer
 from effactor.schedules._basic import SHORTEST
-from effactor.traces._wording import brief
+from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.addresses import known_cell, tell_late
 from effactor_interpreters.runtime.messages.envelope import because_of, envelope_of
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.scheduling.run import acting
-from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.scheduling.states import STOPPED, why_stopped
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, final
 
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
-from effactor_interpreters.runtime.dispatch.stuck_handlers import PATIENCE
+from effactor_interpreters.runtime.dispatch.suspension import PATIENCE
 
 if TYPE_CHECKING:
     import asyncio

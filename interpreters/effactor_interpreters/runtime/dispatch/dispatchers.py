@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -5,18 +5,24 @@ StopIteration, so a system keeps a pool of drivers. A driver gets one request af
 request is a cell with its inbox, of which the driver handles a batch; or one coroutine, for an
 ask that is handled on the sender's stack. A driver yields `DONE` between requests; anything
 else that it yields is what the handler waits for.
+
+Most handlers are `def` ones that return a plain value: they are called here. A driver does the
+rest.
 """
 
 from __future__ import annotations
 
 from asyncio import CancelledError
-from typing import TYPE_CHECKING, Any, Final
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, NoReturn
+
+from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.lifecycle.supervision import supervise
-from effactor_interpreters.runtime.mailbox.stash import keep
+from effactor_interpreters.runtime.mailbox.open_mailbox import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.messages.outcomes import (
@@ -33,14 +39,15 @@ from effactor_interpreters.runtime.messages.replies import (
 )
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
 from effactor_interpreters.runtime.middleware.pipeline import receive
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
-from effactor_interpreters.runtime.scheduling.states import STASHED, STOPPED
+from effactor_interpreters.runtime.scheduling.current_task import coroutine, current_tasks
+from effactor_interpreters.runtime.scheduling.states import RUNNING, STASHED, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+
 
 BATCH: Final = 128
 """Messages of one cell that are handled before other cells get their turn."""
@@ -247,3 +254,61 @@ class Driver:
     def close_handler(self) -> None:
         """End the handler where it waits."""
         self.close()
+
+
+def handle(cell: Cell, message: Any, reply: Any) -> None:
+    """Let an idle actor handle a message until the handler has ended or waits.
+
+    The message is bare, in an envelope, or a system message; *reply* is None for a tell.
+    """
+    kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
+    handler = cell.plain.get(kind)
+    if handler is None or not cell.is_plain or not cell.system.native:
+        cell.process(deque((item_of(message, reply),)))
+        return
+    if reply is not None and reply.done():
+        return  # its sender has given up before the handler began
+    loop = cell.system.loop
+    current_tasks[loop] = cell
+    cell.state = RUNNING
+    rest: SystemMessage | None = None
+    answer: Any = None
+    try:
+        answer = cell.variables.run(handler, cell.actor, message)
+    except BaseException as error:  # a driver deals with it
+        rest = Raised(error, message)
+    finally:
+        del current_tasks[loop]
+    if type(answer) not in PLAIN and isinstance(answer, WORK):
+        rest = Continue(answer, message, time_limit_of(reply))
+    if rest is not None:
+        # The actor may have crashed meanwhile, so this is no new turn.
+        cell.drive(deque((item_of(rest, reply),)))
+        return
+    if reply is not None and not reply.done():
+        reply.set_result(answer)
+    cell.after_turn()
+
+
+class Raised(SystemMessage):
+    """Lets a driver deal with what a handler has raised."""
+
+    __slots__ = ("_message", "error")
+
+    def __init__(self, error: BaseException, message: Any) -> None:
+        self.error: Final = error
+        self._message: Final = message
+
+    @property
+    @override
+    def about(self) -> Any:
+        return self._message
+
+
+def raise_again(_cell: Cell, raised: Raised) -> NoReturn:
+    """Raise what a handler has raised: no generator, which would turn a StopIteration into another.
+
+    Raises:
+        BaseException: Whatever it was.
+    """
+    raise raised.error

@@ -1,20 +1,28 @@
-"""Suspend a handler that waits, and resume it, as `asyncio.Task` does with its coroutine."""
+"""Suspend and resume a handler as `asyncio.Task` does, and end one that ignores cancellation.
+
+A handler may clean up when it is cancelled, and wait while it does. One that swallows
+its CancelledError looks the same from outside, so it gets some time; after that its
+coroutine is closed where it waits, and may wait no more.
+"""
 
 from __future__ import annotations
 
 from asyncio import CancelledError
-from typing import TYPE_CHECKING, Any
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.actors._message import PLAIN
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
-from effactor_interpreters.runtime.dispatch.stuck_handlers import goes_on
-from effactor_interpreters.runtime.mailbox.stash import keep
+from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
+from effactor_interpreters.runtime.lifecycle.termination import close, stopped
+from effactor_interpreters.runtime.mailbox.open_mailbox import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, envelope_of, item_of
 from effactor_interpreters.runtime.messages.outcomes import WORK, is_declared
 from effactor_interpreters.runtime.messages.replies import (
+    ProgramWait,
     Wait,
     handler_ended,
     handler_failed,
@@ -26,6 +34,109 @@ from effactor_interpreters.runtime.scheduling.states import RUNNING, STASHED, ST
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
+
+
+PATIENCE: Final = 10.0
+"""Seconds that a handler may go on after it was cancelled for good."""
+
+
+def goes_on(cell: Cell, driver: Driver | TaskDriver) -> None:
+    """Learn that a handler waits although it has just been cancelled."""
+    why = _why(cell)
+    if why is None:
+        return  # by something of its own, such as `asyncio.timeout`
+    cold_state = cell.cold_state
+    if cold_state.grace_timer is not None:
+        return
+    what = f"time limit of a cancelled handler of {cell.ref.path}"
+    cold_state.grace_timer = cell.system.world.call_later(
+        PATIENCE, lambda: _end(cell, driver), what
+    )
+
+
+def _why(cell: Cell) -> str | None:
+    """Say why the handler that runs must end, or None."""
+    if cell.killed is not None:
+        return cell.killed
+    envelope = envelope_of(cell)
+    if envelope is None:
+        return None
+    token = envelope.cancellation
+    if token is not None and token.cancelled:
+        return "had an ask whose cancellation token was cancelled"
+    if envelope.stream is not None and envelope.stream.closed:
+        return "had an ask for a stream that the asker has closed"
+    return None
+
+
+def _end(cell: Cell, driver: Driver | TaskDriver) -> None:
+    cold_state = cell.cold_state
+    cold_state.grace_timer = None
+    why = _why(cell)
+    if why is None or cell.driver is not driver:
+        return
+    if cold_state.thread is not None and not cold_state.thread.done():
+        cell.system.log.error(
+            "a handler of %s still runs in a thread %g s after it was cancelled (the actor %s); a "
+            "thread cannot be cancelled, so the actor waits for it",
+            cell.full_path,
+            PATIENCE,
+            why,
+        )
+        return
+    cell.system.log.error(
+        (
+            "a handler of %s still runs %g s after it was cancelled (the actor %s); the handler "
+            "is closed"
+        ),
+        cell.full_path,
+        PATIENCE,
+        why,
+    )
+    with suppress(Exception):  # it may raise anything, or insist on waiting
+        close_handler(cell, driver, why)
+    cold_state.envelope = None
+    if type(driver) is TaskDriver:
+        return  # its task ends the turn
+    cell.driver = None
+    cell.state = RUNNING
+    cell.after_turn()
+
+
+_REASON = "did not stop within the time limit of the shutdown"
+
+
+def leave_behind(cell: Cell) -> None:
+    """Take an actor out of its system, and fail the ask that it handles.
+
+    Its handler is closed where it waits: its `finally` runs, and may wait no more.
+    """
+    killed = cell.killed or _REASON
+    driver, cell.driver = cell.driver, None
+    router = cell.leads
+    handlers = [] if router is None else router.cut_off()
+    close(cell, _REASON)
+    cell.cold_state.killed = killed  # so that the ask gets an ActorStopped
+    stopped(cell)
+    if driver is not None:
+        close_handler(cell, driver, killed)
+    for routee, its in handlers:
+        routee.cold_state.killed = killed
+        close_handler(routee, its, killed)
+
+
+def close_handler(cell: Cell, driver: Driver | TaskDriver, why: str) -> None:
+    """Close a handler where it waits, and fail the ask that it handles; *why* is for the sender."""
+    waiting = driver.waiting
+    if isinstance(waiting, ProgramWait):
+        waiting.fiber.abandon()
+    with suppress(Exception):  # it may raise anything, or insist on waiting
+        driver.close_handler()
+    if type(waiting) is Wait:
+        waiting.cancel()  # its ask is withdrawn, and the ask's timer is gone
+    message = driver.message
+    about = message.message if type(message) is MessageEnvelope else message
+    handler_ended(cell, about, driver.reply, why)
 
 
 def suspend(cell: Cell, driver: Driver, reply: Any, waited: Any) -> None:

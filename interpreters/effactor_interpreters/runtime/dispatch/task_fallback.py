@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.runtime.dispatch.driver import batch
 from effactor_interpreters.runtime.messages.replies import Wait
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import RUNNING, SUSPENDED
 
 if TYPE_CHECKING:
@@ -105,7 +105,7 @@ def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, A
             driver.limited = system.limited
             system.limit(limited)
         if isinstance(error, CancelledError):
-            from effactor_interpreters.runtime.dispatch.stuck_handlers import goes_on
+            from effactor_interpreters.runtime.dispatch.suspension import goes_on
 
             goes_on(cell, driver)
         error = None

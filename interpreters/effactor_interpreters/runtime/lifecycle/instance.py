@@ -1,6 +1,8 @@
-"""Start, restart and stop an actor: its instance, its hooks such as `on_started`, its children.
+"""Start, restart and stop an actor: its instance, its hooks and its children.
 
 All of it runs in the driver of the actor's cell.
+
+So a database that is away for a moment costs the messages of that moment, and not the actor.
 """
 
 from __future__ import annotations
@@ -8,11 +10,15 @@ from __future__ import annotations
 from asyncio import CancelledError
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
 
 from effactor._quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._supervision import OneForOneStrategy
 from effactor.events import Restarted, SpawnFailed
+from effactor.programs._sending import stash
 from effactor_interpreters.runtime.lifecycle.termination import (
     close,
     end_back_off,
@@ -21,12 +27,20 @@ from effactor_interpreters.runtime.lifecycle.termination import (
     when_stopped,
 )
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
-from effactor_interpreters.runtime.mailbox.stash import put_back
+from effactor_interpreters.runtime.mailbox.open_mailbox import put_back, take_messages
+from effactor_interpreters.runtime.messages.dead_letters import UNSTARTED
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.outcomes import WORK, as_raised, is_fatal
-from effactor_interpreters.runtime.messages.replies import END_OF, START_OF, Wait, wait_for
-from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.middleware import lifecycle_hooks
-from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.messages.replies import (
+    END_OF,
+    START_OF,
+    Wait,
+    handler_failed,
+    wait_for,
+)
+from effactor_interpreters.runtime.messages.system_messages import Restart, StopRequest
+from effactor_interpreters.runtime.middleware import chain
+from effactor_interpreters.runtime.scheduling.states import STOPPED, instance_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -35,6 +49,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Host
     from effactor_interpreters.runtime.messages.system_messages import EndWork
+
 
 DEFAULT_STRATEGY = OneForOneStrategy()
 
@@ -73,7 +88,7 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
             yield from cell.finish(inbox.connect())
         if cell.leads is not None:
             yield from cell.leads.begin()
-        yield from lifecycle_hooks.started(cell)
+        yield from chain.started(cell)
         yield from _hook(cell, cell.actor.on_started())
     except BaseException as error:
         if is_fatal(cell, error):
@@ -125,7 +140,7 @@ def terminate(
         yield from cell.leads.end(mode, reason)
     yield from stop_children(cell, mode)
     cold_state.in_last_hooks = True
-    yield from lifecycle_hooks.stopped(cell)
+    yield from chain.stopped(cell)
     if cleanup and cell.behavior.has_stopped:
         yield from _last_hook(cell, "on_stopped")
     host = host_of(cell)
@@ -235,7 +250,7 @@ def _begin_instance(cell: Cell, error: BaseException) -> Generator[Any, Any, Bas
     recovery.instance += 1
     recovery.of_children = None  # the new instance is a new supervisor
     try:
-        yield from lifecycle_hooks.restarts(cell, error)
+        yield from chain.restarts(cell, error)
         cell.replace_actor()
         if cell.leads is not None:
             yield from cell.leads.begin()
@@ -286,3 +301,56 @@ def crash(cell: Cell) -> list[Any]:
     stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
     return parked
+
+
+_FIRST: Final = 0.1
+_LONGEST: Final = 10.0
+"""Seconds from a restart that failed to the next one. They double each time."""
+
+
+@final
+class Unstarted(Actor[Any]):
+    """Stands in for an actor whose latest instance failed to start."""
+
+    def __init__(self, error: BaseException, again_at: float) -> None:
+        self._error = error
+        self._again_at = again_at
+
+    @override
+    async def on_receive(self, message: Any) -> Any:  # a `def` could run in a thread
+        """Set the message aside, and begin a new instance, which gets it first."""
+        cell: Any = self._cell
+        delay = max(0.0, self._again_at - cell.clock())
+        cell.fail_soon(Restart(self._error, instance_of(cell), delay, "wait"))
+        return stash()
+
+    @override
+    def load_state(self, state: Any) -> None:
+        """Refuse: there is no actor that could take it over."""
+        raise self._error
+
+
+def wait_unstarted(cell: Cell, error: BaseException) -> Generator[Any, Any, None]:
+    """Fail the messages that wait, because of *error*, and let the next one start the actor."""
+    keeps = cell.actor.keep_children
+    if not keeps:
+        yield from stop_children(cell, "now")
+        if not cell.is_alive:
+            return
+    cold_state = cell.cold_state
+    if cold_state.factory is None:
+        cold_state.factory = type(cell.actor)
+    recovery = cold_state.recovery
+    delay = min(_LONGEST, _FIRST * 2 ** min(recovery.failed_starts, 10))
+    recovery.failed_starts += 1
+    stand_in: Any = Unstarted(error, cell.clock() + delay)
+    stand_in.keep_children = keeps
+    cell.adopt(stand_in)
+    for item in take_messages(cell):
+        message, reply = opened(item)
+        about = message.message if type(message) is MessageEnvelope else message
+        if reply is None:
+            reason = f"failed to start: {quoted(error)}"
+            cell.system.dead_letter(about, cell.full_path, reason, UNSTARTED)
+        elif not reply.done():
+            handler_failed(reply, as_raised(cell, about, error))

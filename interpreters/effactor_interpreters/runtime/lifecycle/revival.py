@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.actors._ref import forget_methods
 from effactor.actors._spawn_options import DEFAULT
-from effactor_interpreters.runtime.lifecycle.death_watch import watches_of
 from effactor_interpreters.runtime.lifecycle.instance import host_of
+from effactor_interpreters.runtime.lifecycle.termination import watches_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.lifecycle.death_watch import DeathNotice
+    from effactor_interpreters.runtime.lifecycle.termination import DeathNotice
 
 
 class Bystanders:

@@ -28,8 +28,7 @@ from effactor_interpreters.runtime.messages.envelope import (
 )
 from effactor_interpreters.runtime.messages.replies import when_settled
 from effactor_interpreters.runtime.messages.system_messages import PROBE, StopRequest, SystemMessage
-from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
-from effactor_interpreters.runtime.scheduling.states import IDLE
+from effactor_interpreters.runtime.scheduling.states import IDLE, stopped_error
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,11 +12,11 @@ from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Actor
-    from effactor.actors._ids import VirtualId
     from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._virtual import VirtualId
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
-    from effactor_interpreters.runtime.virtual.active_actors import Activations
+    from effactor_interpreters.runtime.virtual.activation import Activations
 
 
 def known_cell(system: System, ref: ActorRef[Any]) -> Cell | None:

@@ -21,14 +21,13 @@ from typing_extensions import override
 from effactor.actors._envelope import SendOptions
 from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
-from effactor.traces._wording import brief
+from effactor.traces._record import brief
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping
     from datetime import datetime
 
-    from effactor.actors._cancellation import CancellationToken
-    from effactor.actors._envelope import MessageKind
+    from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailboxes import Full
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.actors.cell import Cell

@@ -13,9 +13,8 @@ from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import declared
 from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
 from effactor.programs._program import Program
-from effactor.traces._wording import brief
-from effactor_interpreters.fibers.notes import note
-from effactor_interpreters.fibers.signals import FATAL
+from effactor.traces._record import brief
+from effactor_interpreters.fibers.signals import FATAL, note
 from effactor_interpreters.runtime.scheduling.states import RUNNING
 
 if TYPE_CHECKING:

@@ -15,7 +15,7 @@ from typing_extensions import override
 
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.messages.outcomes import as_failure
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

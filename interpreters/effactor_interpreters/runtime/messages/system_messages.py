@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor_interpreters.runtime.scheduling.closed_mailbox import asked_to_stop
-from effactor_interpreters.runtime.scheduling.cold_state import instance_of
+from effactor_interpreters.runtime.scheduling.states import asked_to_stop, instance_of
 
 if TYPE_CHECKING:
     from effactor.actors._ref import StopManner

@@ -1,4 +1,4 @@
-"""The chain of middleware that a message passes on its way to the handler."""
+"""The chain of middleware around a handler, and the hooks of each middleware."""
 
 from __future__ import annotations
 
@@ -6,14 +6,19 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.outcomes import COROUTINE
-from effactor_interpreters.runtime.middleware.next_call import RUNNING, awaited, check_call
-from effactor_interpreters.runtime.middleware.pipeline import call_from_middleware
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE, is_fatal
+from effactor_interpreters.runtime.middleware.pipeline import (
+    RUNNING,
+    awaited,
+    call_from_middleware,
+    check_call,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from effactor.actors._middleware import Middleware, Next
+    from effactor_interpreters.runtime.actors.cell import Cell
 
 
 _NOTHING: Final[Any] = object()
@@ -76,3 +81,37 @@ def _wrong(ctx: Any, more: tuple[Any, ...]) -> TypeError:
         "next_fn: the arguments must be the context that on_receive received and a message, got "
         f"{got}; write await next_fn(ctx, message)"
     )
+
+
+def started(cell: Cell) -> Generator[Any, Any, None]:
+    """Tell that the actor starts. Where one raises, the others are not told any more."""
+    configuration = cell.configuration
+    if configuration is not None:
+        for middleware in configuration.middlewares:
+            yield from cell.finish(middleware.on_started(cell.ref))
+            configuration.begun += 1
+
+
+def stopped(cell: Cell) -> Generator[Any, Any, None]:
+    """Tell those that have started that the actor stops; what they raise is logged."""
+    configuration = cell.configuration
+    if configuration is None:
+        return
+    # Once, whatever happens meanwhile.
+    begun, configuration.begun = configuration.begun, 0
+    for middleware in configuration.middlewares[:begun]:
+        try:
+            yield from cell.finish(middleware.on_stopped(cell.ref))
+        except BaseException as error:
+            if is_fatal(cell, error):
+                raise
+            kind = type(middleware).__name__
+            cell.system.log.exception("%s.on_stopped failed for %s", kind, cell.full_path)
+
+
+def restarts(cell: Cell, error: BaseException) -> Generator[Any, Any, None]:
+    """Tell that a new instance takes the place of the one whose handler raised *error*."""
+    configuration = cell.configuration
+    if configuration is not None:
+        for middleware in configuration.middlewares:
+            yield from cell.finish(middleware.on_restart(cell.ref, error))

@@ -1,40 +1,188 @@
-"""What happens to a message in an envelope: it passes middleware, and its handler handles it."""
+"""What happens to a message in an envelope: it passes middleware, and its handler runs.
+
+Only a system with a limit pays for it: `ActorSystem(slow=0.1)`, or one in asyncio's debug mode.
+
+So an actor with middleware, too, handles one message at a time.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from inspect import CORO_CREATED, getcoroutinestate, isawaitable
+from types import GeneratorType
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._quoting import quoted
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._message import PLAIN
+from effactor.events import Delivered, HandlerRaised, Replied
+from effactor_interpreters.runtime.messages.dead_letters import Refusal
+from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
+from effactor_interpreters.runtime.messages.replies import Wait, wait_for
+from effactor_interpreters.runtime.scheduling.current_task import coroutine
+from effactor_interpreters.runtime.scheduling.states import STASHED
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Generator
+
+    from effactor.actors._middleware import Middleware
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.actors.configured import Configuration
+    from effactor_interpreters.runtime.actors.router import Router
+    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+
+
+def timed(call: Callable[..., Any], cell: Cell, envelope: MessageEnvelope, message: Any) -> Any:
+    """Let *call* call a handler, and warn of each step that takes too long, if there is a limit."""
+    if cell.system.slow is None:
+        return call(cell, envelope, message)
+    kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
+    steps = _Steps(cell, kind)
+    answer = steps.run(call, cell, envelope, message)
+    return steps.awaiting(answer) if type(answer) is COROUTINE else answer
+
+
+def timed_program(cell: Cell, step: Callable[..., Any], *args: Any) -> Any:
+    """Let a program that runs as an actor take a step, and warn if it takes too long."""
+    envelope = envelope_of(cell)
+    if envelope is None:  # a hook's
+        return step(*args)
+    kind: type[Any] = type(envelope.message)  # pyright: ignore[reportUnknownVariableType]
+    return _Steps(cell, kind).run(step, *args)
+
+
+@final
+class _Steps:
+    """The steps of one handler: each lasts until it waits, or ends."""
+
+    def __init__(self, cell: Cell, kind: type[Any]) -> None:
+        self._cell = cell
+        self._kind = kind
+
+    def run(self, step: Callable[..., Any], *args: Any) -> Any:
+        """Take one step."""
+        system = self._cell.system
+        clock = system.world.clock
+        began, outer = clock(), system.held
+        system.held = 0.0
+        try:
+            return step(*args)
+        finally:
+            took = clock() - began
+            # Other actors' handlers may have run on its stack: those are warned of themselves.
+            own, system.held = took - system.held, outer + took
+            if system.slow is not None and own >= system.slow:
+                self._warn(own)
+
+    def _warn(self, seconds: float) -> None:
+        cell, kind = self._cell, self._kind
+        handler = cell.behavior.every.get(kind)
+        system = cell.system
+        system.log.warning(
+            "%s blocked the event loop for %.3g s in %s while handling %s; to run a `def` handler "
+            'in a thread, write spawn(..., dispatcher="thread")',
+            cell.full_path,
+            seconds,
+            getattr(handler, "__qualname__", "a handler"),
+            kind.__name__,
+        )
+
+    async def awaiting(self, work: Any) -> Any:
+        """Step a handler's coroutine, as `await` does."""
+        return await self._steps(work)
+
+    @coroutine
+    def _steps(self, work: Any) -> Generator[Any, Any, Any]:
+        step, value = work.send, None
+        while True:
+            try:
+                waited = self.run(step, value)
+            except StopIteration as end:
+                return end.value
+            try:
+                value = yield waited
+                step = work.send
+            except GeneratorExit:
+                work.close()
+                raise
+            except BaseException as error:
+                step, value = work.throw, error
+
+
+RUNNING: Final[Any] = object()
+"""Stands for a call of the rest that runs, in `MessageEnvelope.further`."""
+
+UNFINISHED: Final = frozenset({COROUTINE, GeneratorType})
+"""Types of results that may have yet to be awaited; but a reply may be a generator."""
+
+_AWAIT: Final = "write return await next_fn(ctx, message)"
+
+
+def check_call(envelope: MessageEnvelope) -> None:
+    """Refuse a call of the rest while another runs, or after the end."""
+    if envelope.further is RUNNING:
+        raise RuntimeError(
+            "next_fn: the handler of the previous call still runs, and an actor handles one "
+            "message at a time; await each call before the next call"
+        )
+    if not envelope.is_handled:
+        raise RuntimeError(f"next_fn: on_receive has already returned; {_AWAIT}")
+
+
+def awaited(middleware: Middleware, made: Any) -> Awaitable[Any]:
+    """Return what `on_receive` has returned, if it can be awaited, and refuse anything else."""
+    if not isawaitable(made):
+        raise TypeError(
+            f"{type(middleware).__name__}.on_receive must be an `async def` method, but it "
+            f"returned {quoted(made)}, which cannot be awaited"
+        )
+    return made
+
+
+@coroutine
+def check_end(envelope: MessageEnvelope, answer: Any) -> Generator[Any, Any, None]:
+    """Refuse the *answer* of middleware that called the rest of the chain and did not await it."""
+    further = envelope.further
+    if further is RUNNING:
+        yield from outlive(envelope)
+        raise TypeError(f"Middleware.on_receive returned while the handler still ran; {_AWAIT}")
+    envelope.further = None
+    if type(further) is COROUTINE and getcoroutinestate(further) == CORO_CREATED:
+        further.close()
+        raise TypeError(
+            f"Middleware.on_receive did not await next_fn, so the handler did not run; {_AWAIT}"
+        )
+    left: Any = answer  # what is known to be awaitable is not known to have a `close`
+    if type(left) in UNFINISHED and isawaitable(answer):
+        left.close()
+        raise TypeError(
+            "Middleware.on_receive returned a coroutine without awaiting it, so the handler did "
+            f"not run; {_AWAIT}"
+        )
+
+
+@coroutine
+def outlive(envelope: MessageEnvelope) -> Generator[Any, Any, None]:
+    """Wait for the rest that still runs, in a task of middleware that has ended.
+
+    The actor takes no other message meanwhile.
+    """
+    wait = envelope.further = Wait(None, "the handler that its middleware did not await")
+    yield from wait_for(wait)
+
+
+def ended(envelope: MessageEnvelope) -> None:
+    """Learn that a call of the rest has ended."""
+    further, envelope.further = envelope.further, None
+    if type(further) is Wait and not further.done():
+        further.set_result(None)
+
 
 # Handlers return values of any type, and pyright cannot follow what a coroutine of the driver's
 # returns.
 # pyright: reportUnknownArgumentType=false
 # pyright: reportUnknownVariableType=false
-
-from __future__ import annotations
-
-from asyncio import CancelledError
-from typing import TYPE_CHECKING, Any
-
-from effactor.actors._behavior import NoGuardHolds
-from effactor.actors._message import PLAIN
-from effactor.events import Delivered, HandlerRaised, Replied
-from effactor_interpreters.runtime.messages.dead_letters import Refusal
-from effactor_interpreters.runtime.messages.envelope import ACTS_FOR
-from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
-from effactor_interpreters.runtime.middleware.next_call import (
-    RUNNING,
-    UNFINISHED,
-    check_call,
-    check_end,
-    ended,
-    outlive,
-)
-from effactor_interpreters.runtime.middleware.slow_handlers import timed
-from effactor_interpreters.runtime.scheduling.coroutines import coroutine
-from effactor_interpreters.runtime.scheduling.states import STASHED
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.actors.configured import Configuration
-    from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 
 @coroutine

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.fibers.wait_queues import Contents
+    from effactor_interpreters.fibers.coordination import Contents
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer

@@ -1,14 +1,37 @@
-"""The states of a cell: idle, queued, running, suspended, resuming, stopped."""
+"""The states of a cell, its closed mailbox, and the data that only few cells need.
+
+An open mailbox is a plain deque (None while it is empty) or a `MessageQueue`.
+
+It is made when it is first needed, so that the cells of most actors stay small.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor.errors import ActorStopped
+from effactor_interpreters.fibers.signals import Mark
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from concurrent.futures import Future
+
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.actors.configured import Configuration
+    from effactor_interpreters.runtime.dispatch.driver import Driver
+    from effactor_interpreters.runtime.lifecycle.supervision import Restarts
+    from effactor_interpreters.runtime.lifecycle.termination import Watches
+    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.messages.replies import Wait
+    from effactor_interpreters.runtime.scheduling.run import Run
+    from effactor_interpreters.runtime.world import Timer
+
 
 # IDLE --ask-------------------------> RUNNING --done--> IDLE, or QUEUED if messages wait
 # IDLE --tell, or an ask that queues-> QUEUED --turn--> RUNNING
 # RUNNING --the handler waits--------> SUSPENDED --woken--> RESUMING --turn--> RUNNING
 
-from __future__ import annotations
-
-from typing import Any, Final
-
-from effactor_interpreters.fibers.signals import Mark
 
 # Plain integers, not an enum: every ask compares them, and an enum's attribute
 # access costs more than the comparison.
@@ -25,3 +48,152 @@ NO_MESSAGE: Final[Any] = Mark("NO_MESSAGE")
 
 STASHED: Final[Any] = Mark("STASHED")
 """What a cell handles after `stash`, and what `Cell.finish` then returns."""
+
+
+@final
+class Closed:
+    """The mailbox of an actor that stops: whatever arrives is refused."""
+
+    __slots__ = ("_why", "at", "cell")
+
+    def __init__(self, cell: Cell, why: str | Cell | Run, at: float) -> None:
+        """Begin; *why* is the reason in words, or the actor that has sent the stop request."""
+        self.cell: Cell = cell
+        self._why: str | Cell | Run = why
+        self.at: float = at  # since when, on the world's clock
+
+    @property
+    def reason(self) -> str:
+        """Why it stops, in words; made when first asked for, which is seldom."""
+        if not isinstance(self._why, str):
+            self._why = asked_to_stop(self._why.full_path)
+        return self._why
+
+    def append(self, item: Any) -> None:
+        """Refuse *item*."""
+        cell = self.cell
+        cell.system.world.found_closed(cell)
+        cell.refuse(item)
+
+    appendleft = append
+
+    def __len__(self) -> int:
+        return 0
+
+
+def asked_to_stop(by: str) -> str:
+    """Say why an actor stops that was asked to, by the actor of this path or by "" others."""
+    return f"asked to stop by {by}" if by else "asked to stop"
+
+
+def why_stopped(cell: Cell) -> str:
+    """Say when and why the actor stopped."""
+    mailbox = cell.mailbox
+    # Without a reason, a graceful stop is still in the mailbox, or a shutdown has ended its work.
+    system = cell.system
+    by = f"the shutdown of /{system.name}" if system.closing else ""
+    reason = cell.ended or asked_to_stop(by)
+    if cell.state != STOPPED or type(mailbox) is not Closed:
+        return f"is stopping ({reason})"
+    ago = cell.system.world.clock() - mailbox.at
+    return f"stopped {ago:.1f} s ago ({reason})"
+
+
+def stopped_error(cell: Cell, message: Any) -> ActorStopped:
+    """Make the error of an ask that comes too late."""
+    return ActorStopped(cell.full_path, message, why_stopped(cell))
+
+
+# To pyright, `field(default_factory=dict)` is of an unknown type.
+# pyright: reportUnknownVariableType=false
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class ColdState:
+    """The rarely needed part of a cell."""
+
+    children: dict[str, Cell] = field(default_factory=dict)  # living ones, in order of start
+    joiners: list[Any] = field(default_factory=list)  # replies to settle when it has stopped
+    factory: Callable[[], Any] | None = None  # makes instances, if not the actor's class
+    starting: bool = False  # whether `on_started` has yet to run
+    spawned: int = 0  # how many children without a name there have been
+    ended: str = ""  # why it stops, from the request until its mailbox is closed
+    ephemeral: bool = False  # whether it is an ephemeral child, which is never restarted
+    cancelled: int = 0  # how often the handler was cancelled in its first step
+    guarded: bool = False  # whether it asked about cancellations in its first step
+    killed: str | None = None  # why the running handler was cancelled for good
+    # Whether the last hooks of an instance run, such as `on_stopped`: only the deadline of a
+    # shutdown interrupts these.
+    in_last_hooks: bool = False
+    stashed: list[Any] = field(default_factory=list)  # mailbox items, in the order they came
+    envelope: MessageEnvelope | None = None  # the one whose message is being handled
+    thread: Future[Any] | None = None  # the work in a thread that its handler waits for
+    grace_timer: Timer | None = None  # ends a cancelled handler that goes on all the same
+    configuration: Configuration | None = None  # what the actor has beyond the default
+    recovery_made: Recovery | None = None  # None before the first failure
+    watches: Watches | None = None  # whom it watches, and who watches it
+    # In a simulation, the event since which it takes messages again, because a shutdown has ended
+    # its work; else 0.
+    refuses_before: int = 0
+    withdrawn: int = 0  # how many asks may wait in vain: their senders have left
+
+    @property
+    def end_matters(self) -> bool:
+        """Whether the end of an idle actor takes more than leaving the system."""
+        return bool(
+            self.children
+            or self.joiners
+            or self.stashed
+            or self.starting
+            or self.ended
+            or self.watches is not None
+            or self.configuration is not None
+            or self.recovery_made is not None
+        )
+
+    def hand_over(self, driver: Driver) -> None:
+        """Tell the driver what happened in the handler's first step, when it had none."""
+        driver.must_cancel = driver.must_cancel or self.cancelled > 0
+        driver.cancellations = self.cancelled
+        driver.guarded = self.guarded
+        self.turn_is_over()
+
+    def turn_is_over(self) -> None:
+        """Forget what happened in the first step of a handler that has ended."""
+        self.cancelled = 0
+        self.guarded = False
+        if self.grace_timer is not None:
+            self.end_grace()
+
+    def end_grace(self) -> None:
+        """Learn that a cancelled handler has ended."""
+        if self.grace_timer is not None:
+            self.grace_timer.cancel()
+            self.grace_timer = None
+
+    @property
+    def recovery(self) -> Recovery:
+        """What supervision needs to know of the actor; made when first asked for."""
+        if self.recovery_made is None:
+            self.recovery_made = Recovery()
+        return self.recovery_made
+
+
+def instance_of(cell: Cell) -> int:
+    """Return how many instances an actor has had before the present one."""
+    cold_state = cell.cold_state_made
+    recovery = None if cold_state is None else cold_state.recovery_made
+    return 0 if recovery is None else recovery.instance
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Recovery:
+    """The part of a cell that is about failures."""
+
+    instance: int = 0  # how many instances the actor has had before the present one
+    over: bool = False  # whether the present instance has run `on_stopped`, or must not
+    backoff: Wait | None = None  # what the actor waits with before its restart
+    failed_starts: int = 0  # how many restarts in a row have failed
+    leaving: bool = False  # whether a graceful stop is under way: then no restart is delayed
+    own: Restarts | None = None  # the restarts that count for this actor alone
+    of_children: Restarts | None = None  # those of its children that count together

@@ -1,7 +1,14 @@
-"""Refuse messages from outside while a system shuts down.
+"""During a shutdown: refuse messages from outside, detect quiescence, close what hangs.
 
 `Gate` takes the place of the system's world when the shutdown begins, and looks at each sender.
 A system that runs has its world itself, and pays nothing for this.
+
+Nothing is counted while messages flow. Instead each busy actor gets a probe, which it handles
+after the messages before it; when all probes are back, all actors are checked again. Most systems
+need a few such checks. In a chain of actors that each wait for the outside world before they
+send on, each link needs one more.
+
+Its event loop is closed, or its simulation is over.
 """
 
 from __future__ import annotations
@@ -14,17 +21,21 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
-from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, opened
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE
+from effactor_interpreters.runtime.messages.replies import ProgramWait
+from effactor_interpreters.runtime.messages.system_messages import PROBE, Continue, SystemMessage
 from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.states import IDLE
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
+
 
 CLOSED_TO_ALL: Final = "accepts no more messages from outside, because the system is shutting down"
 
@@ -114,3 +125,96 @@ class Gate:
         for each in (cell,) if router is None else (cell, *router.routees):
             with suppress(RuntimeError):
                 each.variables.run(_INSIDE.set, self._system)
+
+
+_AT_REST: Final = frozenset({IDLE, STOPPED})
+
+
+class Rest:
+    """Checks until the system is at rest. It is also the reply object of its probes."""
+
+    def __init__(self, system: System, callback: Callable[[], None]) -> None:
+        self._system = system
+        self._callback = callback
+        self._left = 0
+        # Who was busy before is busy again most probably.
+        self._known: dict[Cell, None] = {}
+        system.loop.call_soon(self._look)
+
+    def _look(self) -> None:
+        cells = self._system.cells
+        busy = _busy(self._known) or _busy(cells.values())
+        self._known.update(dict.fromkeys(busy))
+        self._left = len(busy)
+        for cell in busy:
+            router = cell.leads
+            if router is not None and router.busy:
+                router.when_quiet(self)
+            elif cell.closed:
+                when_stopped(cell, self)
+            else:
+                cell.accept(Question((PROBE, self)))
+        if not busy:
+            self._callback()
+
+    def done(self) -> bool:
+        """Tell whether it is settled: never, it waits for many."""
+        return False
+
+    def set_result(self, _value: object) -> None:
+        """Learn that one actor has met its probe, or has stopped."""
+        self._left -= 1
+        if not self._left:
+            # Soon: the turn that met the probe is not over yet. And not sooner than the turn after
+            # it, or an actor whose turns are tasks would meet nothing but probes.
+            loop = self._system.loop
+            loop.call_soon(loop.call_soon, self._look)
+
+    def set_exception(self, _error: BaseException) -> None:
+        """Learn that one actor refuses its probe, because it stops."""
+        self.set_result(None)
+
+
+def is_busy(cell: Cell) -> bool:
+    """Tell whether a cell handles a message, or has some to handle."""
+    router = cell.leads
+    return (
+        cell.state not in _AT_REST
+        or bool(cell.mailbox)
+        or (router is not None and bool(router.busy))
+    )
+
+
+def _busy(cells: Iterable[Cell]) -> list[Cell]:
+    return [cell for cell in cells if is_busy(cell)]
+
+
+def abandon(system: System, parked: Iterable[Any] = ()) -> None:
+    """Close whatever still waits; it performs no effects any more.
+
+    *parked* are drivers of actors that crashed.
+    """
+    for run in list(system.runs):
+        run.fiber.abandon()
+    drivers = list(parked)
+    for cell in system.cells.values():
+        drivers += cell.drivers()
+        cell.state = STOPPED  # what its handlers raise now concerns no supervisor
+        router = cell.leads
+        if router is not None:
+            router.cut_off()
+        if type(cell.mailbox) is deque:
+            for item in cell.mailbox:
+                _close_unbegun(item)
+    for driver in drivers:
+        if isinstance(driver.waiting, ProgramWait):
+            driver.waiting.fiber.abandon()
+        with suppress(Exception):  # a handler that is closed may raise anything, or go on waiting
+            driver.close()
+
+
+def _close_unbegun(item: Any) -> None:
+    """Close a coroutine in the mailbox that never began: Python would warn about it."""
+    message, _reply = opened(item)
+    if type(message) is Continue and type(message.work) is COROUTINE:
+        message.work.close()

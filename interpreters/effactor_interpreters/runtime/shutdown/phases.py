@@ -17,24 +17,23 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._arguments import seconds
-from effactor.actors._shutdown import When, check_shutdown_mode
+from effactor.actors._stopping import When, check_shutdown_mode
 from effactor.errors import ActorStopped
-from effactor_interpreters.fibers.branches import branches_of
-from effactor_interpreters.runtime.dispatch.stuck_handlers import leave_behind
+from effactor_interpreters.fibers.frames import branches_of
+from effactor_interpreters.runtime.dispatch.suspension import leave_behind
 from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import end_back_off, stop_idle
 from effactor_interpreters.runtime.messages.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.messages.system_messages import EndWork, StopRequest
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.shutdown.gate import Gate
-from effactor_interpreters.runtime.shutdown.quiescence import is_busy
+from effactor_interpreters.runtime.shutdown.gate import Gate, is_busy
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor.actors._ref import StopManner
-    from effactor.actors._shutdown import ShutdownManner, ShutdownMode
+    from effactor.actors._stopping import ShutdownManner, ShutdownMode
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System

@@ -12,7 +12,7 @@ from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.errors import ChannelClosed, ChannelFull
 from effactor.streams._stream import unacknowledged
-from effactor_interpreters.runtime.streamed_replies.early_exit import Pulled
+from effactor_interpreters.runtime.streamed_replies.consumer import Pulled
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop

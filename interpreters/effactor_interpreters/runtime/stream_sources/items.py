@@ -11,7 +11,7 @@ from typing_extensions import override
 from effactor.programs._do import Do, program
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, no_event
-from effactor_interpreters.runtime.streamed_replies.early_exit import Iterated, on_its_thread
+from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
 
 if TYPE_CHECKING:
     from asyncio import Future, Task

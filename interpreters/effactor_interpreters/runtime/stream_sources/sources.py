@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.streams._sources import Open, Wait
 from effactor.streams._stream import AT_ONCE, unacknowledged
-from effactor.topics._subscription import Subscription
+from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.stream_sources.channel import Channel

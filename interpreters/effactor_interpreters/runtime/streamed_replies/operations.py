@@ -10,8 +10,7 @@ from typing_extensions import override
 
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
-from effactor_interpreters.runtime.asking.asker import Asker
-from effactor_interpreters.runtime.asking.deadlines import limit_of, patience
+from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
 from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.outcomes import as_failure

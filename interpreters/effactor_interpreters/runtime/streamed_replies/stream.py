@@ -1,4 +1,4 @@
-"""`Stream`: the state of one streamed reply, which the handler and the consumer share.
+"""`Stream`: the state of one streamed reply, and the handler's end of it.
 
 The handler may be a limited number of items ahead, its credits; then it waits until one is taken.
 So nothing is buffered without a bound. A stream is also the reply object of its ask: the handler's
@@ -7,24 +7,26 @@ end, or its error, settles it, and counts only when all items have arrived.
 
 from __future__ import annotations
 
+from asyncio import CancelledError
 from collections import deque
 from functools import partial
 from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
+from typing_extensions import override
+
 from effactor.errors import AskCancelled, AskTimeout, Deadlock
-from effactor_interpreters.runtime.asking.deadlocks import Outsider
+from effactor_interpreters.fibers.signals import Mark
+from effactor_interpreters.runtime.asking.deadlocks import Outsider, fail, find_cycle
 from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
-from effactor_interpreters.runtime.mailbox.time_to_live import limit_wait
+from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
-from effactor_interpreters.runtime.messages.replies import Callback
+from effactor_interpreters.runtime.messages.replies import TAKING, Callback, Wait, outcome
 from effactor_interpreters.runtime.scheduling.scheduler import MAX_DEPTH
 from effactor_interpreters.runtime.scheduling.states import QUEUED, STOPPED
-from effactor_interpreters.runtime.streamed_replies import producer
-from effactor_interpreters.runtime.streamed_replies.producer import END
 
 if TYPE_CHECKING:
     import asyncio
@@ -32,7 +34,105 @@ if TYPE_CHECKING:
 
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.messages.replies import Wait
+    from effactor_interpreters.runtime.messages.replies import Link
+
+
+END: Final[Any] = Mark("END")
+"""What a handler replies after the last of its items."""
+
+
+async def produce(stream: Stream, generator: Any) -> Any:
+    """Send the items of a handler that is an async generator; return `END`.
+
+    Raises:
+        Deadlock: See `room`.
+    """
+    stream.generates = True
+    try:
+        async for item in generator:
+            if stream.closed:
+                raise CancelledError
+            stream.push(item)
+            if stream.credits <= 0:
+                await room(stream)
+        return END
+    finally:
+        # Now, and not when the garbage is collected: its `finally` belongs to this message.
+        await generator.aclose()
+
+
+async def room(stream: Stream) -> None:
+    """Wait until another item may be sent, or the stream has been left.
+
+    Raises:
+        Deadlock: If the consumer of the items waits for the actor that sends them.
+    """
+    system = stream.cell.system
+    while stream.credits <= 0 and not stream.closed:
+        sender = system.current_cell()
+        turn: Any
+        if sender is None:  # a task that the handler has made
+            turn = system.loop.create_future()
+        else:
+            turn = _Taking(stream, sender)
+            if turn.deadlock() is not None:
+                # Perhaps a task was just made that takes the next one.
+                system.loop.call_soon(turn.look_again)
+        stream.producers.append(turn)
+        try:
+            await outcome(turn)
+        finally:
+            # It may have nothing more to send: then the next sender may use the room that is left.
+            if stream.producers and not system.loop.is_closed():
+                system.loop.call_soon(stream.offer_room)
+
+
+class _Taking(Wait):
+    """What a handler waits for until its items are taken."""
+
+    __slots__ = ("_sender", "_stream")
+
+    def __init__(self, stream: Stream, sender: Cell) -> None:
+        taker = stream.taker
+        about = f"the consumer of the items of {stream.cell.full_path}" if taker is None else TAKING
+        super().__init__(taker, about)
+        self._stream = stream
+        self._sender = sender
+
+    @override
+    def link(self) -> Link | None:
+        """Return itself, if there is no other consumer, and the stream is not closed."""
+        stream = self._stream
+        if stream.closed or stream.has_other_takers(self.target):
+            return None
+        return super().link()
+
+    @override
+    def cancel(self, msg: Any = None) -> bool:
+        """Settle by raising CancelledError; no message waits at the consumer."""
+        if self.finished:
+            return False
+        self.set_exception(CancelledError() if msg is None else CancelledError(msg))
+        return True
+
+    def deadlock(self) -> Deadlock | None:
+        """Find the circular wait of the consumer, if there is one."""
+        if self.finished or self.link() is None:
+            return None
+        sender = self._sender
+        return None if sender.guarded else find_cycle(sender, self._stream.taker, TAKING)
+
+    def look_again(self) -> None:
+        """Let somebody in the circle fail, if it is one still."""
+        deadlock = self.deadlock()
+        if deadlock is None:
+            return
+        taker: Any = self._stream.taker
+        if not isinstance(taker, Outsider):
+            self.set_exception(deadlock)
+        elif taker.asked is not None:
+            fail(taker.asked.reply, deadlock)  # this actor has done nothing wrong
+
 
 _SHALLOW: Final = MAX_DEPTH - 12
 """So many idle drivers are left where asks are not deeply nested."""
@@ -171,8 +271,8 @@ class Stream:
         )
         way.set_result(item)
 
-    produce: Any = producer.produce
-    room: Any = producer.room
+    produce: Any = produce
+    room: Any = room
 
     def arrive(self, number: int, item: Any) -> None:
         """Take an item in, in order."""

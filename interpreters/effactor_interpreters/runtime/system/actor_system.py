@@ -9,13 +9,12 @@ from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import count
 from effactor.actors._spawn_options import props
-from effactor.programs._arguments import check_stop_mode
 from effactor.programs._exits import Interrupted
+from effactor.programs._operation import check_stop_mode
 from effactor.programs._structure import a_program
 from effactor.streams._stream import a_stream
 from effactor.topics._operations import a_topic
-from effactor.topics._subscription import subscription_of
-from effactor.topics._topic import Topic
+from effactor.topics._topic import Topic, subscription_of
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
@@ -37,15 +36,14 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor.actors._message import Message, Query
     from effactor.actors._ref import ActorRef, StopManner
-    from effactor.actors._shutdown import ShutdownMode
     from effactor.actors._spawn_options import SpawnOptions
+    from effactor.actors._stopping import ShutdownMode
     from effactor.actors._supervision import SupervisorStrategy
     from effactor.agents._task import Assignment, Task, TaskResult
     from effactor.programs._program import Program
     from effactor.streams._stream import Stream
     from effactor.topics._broker import Broker, MessageIterator
-    from effactor.topics._subscription import Subscription
-    from effactor.topics._topic import Key
+    from effactor.topics._topic import Key, Subscription
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World

@@ -1,4 +1,4 @@
-"""What each operation of a program (ask, tell, spawn, sleep ...) does in an actor system."""
+"""What each operation of a program, and each system message, does in an actor system."""
 
 from __future__ import annotations
 
@@ -21,17 +21,18 @@ from effactor_interpreters.fibers.signals import FATAL, SUSPENDED, AtOnce, Opera
 from effactor_interpreters.fibers.timeouts import sleep
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
-from effactor_interpreters.runtime.asking.ask import awaiting, enter_in_envelope
-from effactor_interpreters.runtime.asking.asker import Asker
-from effactor_interpreters.runtime.asking.deadlines import patience
+from effactor_interpreters.runtime.asking.ask import Asker, awaiting, enter_in_envelope, patience
 from effactor_interpreters.runtime.asking.inline import enter
-from effactor_interpreters.runtime.context import ephemeral_inline, stream
-from effactor_interpreters.runtime.context.become import BECOMING
+from effactor_interpreters.runtime.context import ephemeral_ask, ephemeral_inline, timers
+from effactor_interpreters.runtime.context.context import BECOMING
 from effactor_interpreters.runtime.context.timers import SCHEDULING
+from effactor_interpreters.runtime.dispatch import driver
+from effactor_interpreters.runtime.dispatch import driver as single_step
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
-from effactor_interpreters.runtime.lifecycle.death_watch import WATCHING
-from effactor_interpreters.runtime.lifecycle.termination import when_stopped
-from effactor_interpreters.runtime.mailbox.stash import STASHING
+from effactor_interpreters.runtime.lifecycle import instance, supervision, termination
+from effactor_interpreters.runtime.lifecycle.termination import WATCHING, when_stopped
+from effactor_interpreters.runtime.mailbox.open_mailbox import STASHING
+from effactor_interpreters.runtime.messages import system_messages as messages
 from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.dead_letters import NOBODY
 from effactor_interpreters.runtime.messages.envelope import Question
@@ -45,14 +46,16 @@ from effactor_interpreters.runtime.messages.replies import (
 from effactor_interpreters.runtime.messages.system_messages import START, unwanted
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.streamed_replies.operations import STREAMING
-from effactor_interpreters.runtime.topics.operations import TOPICS
+from effactor_interpreters.runtime.system import snapshots
+from effactor_interpreters.runtime.topics.subscriptions import TOPICS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
+
 
 _LOG = logging.getLogger("effactor.program")
 _LEVELS = logging.getLevelNamesMapping()
@@ -254,7 +257,7 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     ),
     ops.Log: _log,
     ops.Call: _call,
-    stream.StartChild: stream.start_child,
+    ephemeral_ask.StartChild: ephemeral_ask.start_child,
     **BECOMING,
     **STASHING,
     **WATCHING,
@@ -263,3 +266,24 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **TOPICS,
 }
 """What each operation does in an actor system: the engine's table, the same for all systems."""
+
+
+def _nothing(_cell: Cell, _probe: object) -> Generator[Any, Any, None]:
+    """Do nothing."""
+    yield from ()
+
+
+REACTIONS: Final[dict[type[Any], Callable[[Cell, Any], Generator[Any, Any, Any]]]] = {
+    messages.Start: instance.start,
+    messages.StopRequest: instance.stop,
+    messages.EndWork: instance.end_work,
+    messages.Failure: supervision.handle_failure,
+    messages.Restart: supervision.restart_with_others,
+    messages.Continue: driver.go_on,
+    messages.Probe: _nothing,
+    termination.DeathNotice: termination.tell_watcher,
+    timers.Tick: timers.take_tick,
+    single_step.Raised: single_step.raise_again,
+    snapshots.Errand: lambda cell, errand: errand.do(cell),
+}
+"""By class: a function of the cell and the message, whose result is the reply."""

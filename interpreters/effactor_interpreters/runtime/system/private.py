@@ -10,7 +10,7 @@ from typing_extensions import TypeVar, override
 from effactor._quoting import quoted
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy
-from effactor.programs._arguments import check_spawn
+from effactor.programs._operation import check_spawn
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
 from effactor_interpreters.runtime.system.actor_system import ActorSystem

@@ -5,13 +5,16 @@ from __future__ import annotations
 import difflib
 import inspect
 import logging
+import threading
 from asyncio import CancelledError
 from collections import Counter, deque
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import cached_property
+from itertools import count
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, cast
+from weakref import ref
 
 from typing_extensions import TypeVar, override
 
@@ -23,18 +26,18 @@ from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT
 from effactor.errors import ActorNotFound, ActorStopped, NameTaken
-from effactor.programs._arguments import check_spawn, is_name
-from effactor.topics._subscription import subscription_of
-from effactor.traces._wording import brief
+from effactor.programs._operation import check_spawn, is_name
+from effactor.topics._topic import subscription_of
+from effactor.traces._record import brief
 from effactor_interpreters.runtime.actors.configured import configure_later, configured
 from effactor_interpreters.runtime.actors.missing import MissingActor
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import Worker
-from effactor_interpreters.runtime.asking.asker import join
+from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.context.context import CellContext
 from effactor_interpreters.runtime.dispatch.driver import Driver
 from effactor_interpreters.runtime.lifecycle.instance import stop_is_coming
-from effactor_interpreters.runtime.lifecycle.restart_limits import Restarts
+from effactor_interpreters.runtime.lifecycle.supervision import Restarts
 from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped, stopper
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import (
@@ -46,12 +49,10 @@ from effactor_interpreters.runtime.messages.dead_letters import (
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, unwanted
-from effactor_interpreters.runtime.scheduling.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
-from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.scheduling.states import STOPPED, why_stopped
 from effactor_interpreters.runtime.shutdown.phases import Shutdown
-from effactor_interpreters.runtime.system.names import NAMELESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,6 +67,39 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.world import World
 
 M = TypeVar("M")
+
+NAMELESS: Final = "system"
+"""What the first nameless system is called, and what paths may call any of them."""
+
+
+class Names:
+    """Hands out names; a world has one of these.
+
+    The live world's are the process's, as the logs are, so systems on several threads
+    ask for them.
+    """
+
+    def __init__(self) -> None:
+        self._nameless: dict[int, ref[System]] = {}
+        self._private = count(1)
+        self._lock = threading.Lock()
+
+    def nameless(self, system: System) -> str:
+        """Name a system, with the lowest free number: `system`, `system-2` and so on."""
+        with self._lock:
+            for number in count(1):
+                known = self._nameless.get(number)
+                holder = None if known is None else known()
+                if holder is None or holder.is_over:
+                    self._nameless[number] = ref(system)
+                    return NAMELESS if number == 1 else f"{NAMELESS}-{number}"
+        raise AssertionError
+
+    def private(self) -> int:
+        """Number a private system; no number is given twice."""
+        with self._lock:
+            return next(self._private)
+
 
 _WARNINGS: Final = 100
 """Actors whose lost messages are counted apart."""

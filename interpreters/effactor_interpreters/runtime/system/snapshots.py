@@ -17,13 +17,12 @@ from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
-from effactor_interpreters.fibers.notes import note
-from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.fibers.signals import FATAL, note
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import Callback
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here
 
 if TYPE_CHECKING:
     import asyncio

@@ -14,15 +14,13 @@ from effactor._arguments import count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
-from effactor_interpreters.fibers.wait_queues import Contents
+from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.system.event_stream import Events
-from effactor_interpreters.runtime.system.names import NAMELESS
-from effactor_interpreters.runtime.system.operations import OPERATIONS
-from effactor_interpreters.runtime.system.reactions import REACTIONS
-from effactor_interpreters.runtime.system.registry import Registry
+from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
+from effactor_interpreters.runtime.system.registry import NAMELESS, Registry
 from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 

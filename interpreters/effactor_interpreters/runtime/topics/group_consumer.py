@@ -15,7 +15,7 @@ from effactor_interpreters.runtime.messages.dead_letters import FAILED
 
 if TYPE_CHECKING:
     from effactor.topics._broker import Batch, Broker
-    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Subscription
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 

@@ -10,14 +10,14 @@ from typing_extensions import override
 
 from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.messages.dead_letters import SLOW
-from effactor_interpreters.runtime.streamed_replies.early_exit import Pulled, on_its_thread
+from effactor_interpreters.runtime.streamed_replies.consumer import Pulled, on_its_thread
 
 if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable, Iterator
 
     from effactor.topics._broker import Batch
-    from effactor.topics._subscription import Subscription
+    from effactor.topics._topic import Subscription
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 

@@ -7,14 +7,13 @@ from typing import TYPE_CHECKING, Any, final
 
 from effactor._arguments import check_type, number
 from effactor._quoting import quoted
-from effactor.actors._ids import VirtualId, name_of
-from effactor.actors._registry_store import RegistryStore
-from effactor.actors._stop_policy import AfterIdle
-from effactor_interpreters.runtime.asking.asker import join
+from effactor.actors._stopping import AfterIdle
+from effactor.actors._virtual import RegistryStore, VirtualId, name_of
+from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
-from effactor_interpreters.runtime.scheduling.thread_check import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.active_actors import Activations
+from effactor_interpreters.runtime.virtual.activation import Activations
 from effactor_interpreters.runtime.virtual.sending import Messages
 
 if TYPE_CHECKING:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any, overload
 from typing_extensions import TypeVar, Unpack
 
 from effactor._arguments import count, waiting_time
-from effactor.actors._ids import name_of
 from effactor.actors._spawn_options import SpawnOptions, props
-from effactor.programs._arguments import check_options
+from effactor.actors._virtual import name_of
+from effactor.programs._operation import check_options
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.runtime.messages.addresses import Address
-from effactor_interpreters.runtime.scheduling.coroutines import known_as
+from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream, stream_to
 from effactor_interpreters.runtime.system import actor_system
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.programs._replies import Replies
     from effactor_interpreters.runtime.streamed_replies.stream import Stream
-    from effactor_interpreters.runtime.virtual.active_actors import Activations
+    from effactor_interpreters.runtime.virtual.activation import Activations
 
 M = TypeVar("M")
 R = TypeVar("R")

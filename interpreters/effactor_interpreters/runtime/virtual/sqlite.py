@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, final
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
-from effactor.actors._registry_store import RegistryStore
+from effactor.actors._virtual import RegistryStore
 
 if TYPE_CHECKING:
     import os

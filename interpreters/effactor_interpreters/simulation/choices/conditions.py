@@ -9,7 +9,7 @@ from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.faults._budget import check_faults
 from effactor.faults._fault import KINDS
-from effactor_interpreters.simulation.events.ordering import check_delivery
+from effactor_interpreters.simulation.events.in_flight import check_delivery
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.events.in_flight import Order
 
 
 JITTER: Final = 0.1

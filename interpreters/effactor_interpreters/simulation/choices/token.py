@@ -20,8 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, get_args
 
 from effactor._quoting import quoted
 from effactor.errors import BadToken
-from effactor.faults._clocks import check_clock
-from effactor.faults._fault import RECORDED
+from effactor.faults._fault import RECORDED, check_clock
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
     Deviation,
@@ -29,7 +28,7 @@ from effactor_interpreters.simulation.choices.script import (
     RecordedFault,
     Script,
 )
-from effactor_interpreters.simulation.events.ordering import ORDERS, Order
+from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable

@@ -12,10 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from typing_extensions import override
 
-from effactor.traces._wording import brief
-from effactor_interpreters.runtime.dispatch.single_step import handle
-from effactor_interpreters.runtime.lifecycle.death_watch import DeathNotice
-from effactor_interpreters.runtime.lifecycle.termination import request_stop
+from effactor.traces._record import brief
+from effactor_interpreters.runtime.dispatch.driver import handle
+from effactor_interpreters.runtime.lifecycle.termination import DeathNotice, request_stop
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
 from effactor_interpreters.runtime.messages.replies import (
     handler_failed,

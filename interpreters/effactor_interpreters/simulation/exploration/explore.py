@@ -11,10 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
-from effactor._redaction import without
+from effactor._quoting import quoted, without
 from effactor.errors import NonDeterminism, Violation
-from effactor.traces._html import for_notebooks
+from effactor.traces._formats import for_notebooks
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -23,7 +22,6 @@ from effactor_interpreters.simulation.choices.conditions import (
     conditions_of,
     times,
 )
-from effactor_interpreters.simulation.exploration.audit import check_share, contradiction
 from effactor_interpreters.simulation.exploration.processes import (
     Work,
     check_budget,
@@ -31,8 +29,12 @@ from effactor_interpreters.simulation.exploration.processes import (
     share,
 )
 from effactor_interpreters.simulation.exploration.search import search
-from effactor_interpreters.simulation.exploration.states import watch
-from effactor_interpreters.simulation.exploration.trials import Trials
+from effactor_interpreters.simulation.exploration.trials import (
+    Trials,
+    check_share,
+    contradiction,
+    watch,
+)
 from effactor_interpreters.simulation.reports.explain import explain, mermaid_of, page_of
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -47,13 +49,13 @@ from effactor_interpreters.simulation.strategies import strategy_of
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor._redaction import Redact
+    from effactor._quoting import Redact
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.run import Run, Scenario
 
 

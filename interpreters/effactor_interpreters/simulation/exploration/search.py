@@ -14,7 +14,7 @@ from effactor_interpreters.simulation.strategies.dpor import Redundant
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Mapping
 
-    from effactor_interpreters.simulation.choices.tape import Chooser
+    from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.simulation.strategies.strategy import Strategy
 

@@ -1,32 +1,296 @@
-"""`Trials`: run, repeat, audit and shrink the schedules of one exploration, all in the same way."""
+"""`Trials`: run, repeat, audit and shrink the schedules of one exploration.
+
+Shrinking, replay and the verdict rely on that. The simulator controls time, order and randomness;
+a scenario can still keep state from run to run, iterate over a set, or read a clock that is not
+virtual. The two runs are compared step by step, because the first difference is close to its
+cause; digests alone would not show it.
+"""
 
 from __future__ import annotations
 
+import re
+import time
+from collections import Counter
 from dataclasses import dataclass
 from time import perf_counter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor.errors import Livelock
+from typing_extensions import override
+
+from effactor._quoting import class_of, quoted, repr_fields
+from effactor.errors import Livelock, NonDeterminism
+from effactor.traces._canonical import canonical
+from effactor.traces._record import sentence, shown
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
-from effactor_interpreters.simulation.choices.tape import Following
-from effactor_interpreters.simulation.exploration.audit import difference, is_due
+from effactor_interpreters.simulation.choices.script import Following, Retracing
+from effactor_interpreters.simulation.choices.token import decode
+from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.exploration.search import without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.scenario.run import Run, repeat, run_once, sampled
-from effactor_interpreters.simulation.shrinking.nearest_pass import contrast
+from effactor_interpreters.simulation.sandbox.patches import latest_world
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, repeat, run_once, sampled
+from effactor_interpreters.simulation.shrinking.causes import contrast, relevant
 from effactor_interpreters.simulation.shrinking.shrink import shrink
-from effactor_interpreters.simulation.shrinking.slice import relevant
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-    from effactor.errors import NonDeterminism
     from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.script import Mode, Script
-    from effactor_interpreters.simulation.choices.tape import Chooser
+    from effactor.traces._record import TraceRecord
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
     from effactor_interpreters.simulation.choices.token import TimeMode
+    from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+
+
+Watched: TypeAlias = "tuple[Run[Any], Sequence[Mapping[str, str]]]"
+"""A run; and for each of its records the state after that step, by name of the attribute."""
+
+_WIDTH: Final = 60  # of a value, in characters
+
+
+class _Looking(Retracing):
+    """Follows a script, and looks at actors before each step."""
+
+    sees_all = True
+
+    def __init__(self, script: Script, paths: Iterable[str]) -> None:
+        super().__init__(script, "strict")
+        self.states: list[dict[str, str]] = []  # after each record
+        self._paths = paths
+        self._cells: dict[str, Cell] = {}
+
+    @override
+    def __call__(self, position: int, options: Sequence[Event]) -> int:
+        world = latest_world()
+        assert world is not None
+        found = ((path, world.cell_at(path)) for path in self._paths)
+        self._cells |= {path: cell for path, cell in found if cell is not None}
+        self.look(len(world.records))
+        return super().__call__(position, options) if len(options) > 1 else 0
+
+    def look(self, records: int) -> None:
+        """Note the state that the latest of so many records have led to."""
+        state = dict(pair for path in self._cells for pair in _state(path, self._cells[path].actor))
+        self.states += [state] * (records - len(self.states))
+
+
+def _state(path: str, actor: Any) -> Iterator[tuple[str, str]]:
+    """Name and quote the attributes of an actor, but for those that its repr keeps out."""
+    name = short(path)
+    fields = repr_fields(actor)
+    if fields is None and class_of(actor).__repr__ is not object.__repr__:
+        yield name, quoted(actor, _WIDTH)
+        return
+    own = getattr(actor, "__dict__", {})
+    for attribute, value in own.items() if fields is None else fields:
+        yield f"{name}.{attribute}", quoted(value, _WIDTH)
+
+
+def watch(program: Any, token: str, paths: Iterable[str]) -> Watched:
+    """Run a schedule again, and look at the state of actors."""
+    recording = decode(token, None)
+    chooser = _Looking(recording.script, paths)
+    with guarded():
+        run = repeat(
+            program,
+            recording.script,
+            "strict",
+            seed=recording.seed,
+            time=recording.time,
+            max_steps=MAX_STEPS,
+            conditions=Conditions(recording.delivery, jitter=recording.jitter),
+            chooser=chooser,
+        )
+    chooser.look(len(run.trace))
+    return run, chooser.states
+
+
+_NEARBY: Final = 100  # records in which a changed order shows
+_DAY: Final = 86_400
+_UNITS: Final = (1, 10**3, 10**6, 10**9)
+_ADDRESS: Final = 2**32
+_WORDS: Final = re.compile(r"[\w.+-]+")
+_NUMBER: Final = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
+_TIME_OF_DAY: Final = re.compile(r"(\d{4})-\d\d-\d\d[T ]\d\d:\d\d")
+_NUMBERED: Final = re.compile(r"#\d+")
+_IN_A_REPR: Final = re.compile(r"\b0x[0-9a-fA-F]{6,}\b")
+_CHANCE: Final = re.compile(r"UUID\(|b'|b\"|\b0\.\d{6,}|\b[0-9a-f]{16,}\b")
+
+ORDER: Final = (
+    "an order that depends on memory addresses, such as the order of a set or of id(); use a "
+    "list, a dict or sorted(...)"
+)
+CLOCK: Final = (
+    "the real clock, for example in a default argument, a class attribute or C code; use "
+    "free_now, or call time.time() inside the function"
+)
+CHANCE: Final = (
+    "random numbers from outside of the simulation, such as a generator created before the "
+    "simulation or written in C; use free_random or free_uuid, or create the generator in the "
+    "test function"
+)
+ADDRESS: Final = "a memory address, such as the result of id() or a default repr"
+KEPT: Final = (
+    "state that remained from the first run in a global variable, a class attribute, a default "
+    "argument or a cache; create all state in the test function"
+)
+
+
+def is_due(share: float, number: int) -> bool:
+    """Tell whether a run is to be audited: the first one is, and then an even share of all.
+
+    Args:
+        share: From 0, which is none at all, to 1.
+        number: The run's number, from 1.
+    """
+    if not share:
+        return False
+    return number == 1 or int(number * share) > int((number - 1) * share)
+
+
+def check_share(where: str, share: Any) -> float:
+    """Check a share of runs.
+
+    Returns:
+        The share; for True and False, all and none.
+    """
+    is_number = isinstance(share, int | float)
+    if not is_number or not 0 <= share <= 1:
+        raise ValueError(
+            f"{where}: audit must be a share of the runs, from 0 to 1, got {quoted(share)}"
+        )
+    return float(share)
+
+
+def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism | None:
+    """Run a schedule again and compare.
+
+    Returns:
+        What differs first; None if nothing does.
+    """
+    second = again()
+    one, two = first.trace.records, second.trace.records
+    for index, (a, b) in enumerate(zip(one, two, strict=False)):
+        if _text(a) != _text(b):
+            return _different(one[index:], two[index:])
+    if len(one) != len(two):
+        shorter = min(len(one), len(two))
+        return _different(one[shorter:], two[shorter:])
+    ends = _end(first), _end(second)
+    if canonical(ends[0]) != canonical(ends[1]):
+        texts = canonical(ends[0]), canonical(ends[1])
+        return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
+    if (
+        first.recorded.choices != second.recorded.choices
+        or first.recorded.widths != second.recorded.widths
+    ):
+        counts = (
+            f"{len(first.recorded.choices)} choices",
+            f"{len(second.recorded.choices)} choices, or different ones",
+        )
+        return NonDeterminism(*counts, "the possible events", KEPT)
+    return None
+
+
+def contradiction(failing: Run[Any]) -> NonDeterminism:
+    """Make the error for a schedule that fails now and has passed before.
+
+    Returns:
+        The finding; it points to the line that raised.
+    """
+    error = failing.error
+    found = NonDeterminism("it passed", f"it raised {shown(error)}", "the end of the run", KEPT)
+    found.__cause__ = error
+    return found.with_traceback(None if error is None else error.__traceback__)
+
+
+def _end(run: Run[Any]) -> Any:
+    return run.value if run.error is None else run.error
+
+
+def _text(record: TraceRecord) -> tuple[Any, ...]:
+    return (record.kind, record.source, record.target, record.time, canonical(record.subject))
+
+
+def _different(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> NonDeterminism:
+    """Make the error for two traces, from their first records that differ on."""
+    a, b = (one[0] if one else None), (two[0] if two else None)
+    either = a or b
+    assert either is not None
+    where = f"step {either.step}"
+    if _same_multiset(one, two):
+        return NonDeterminism(_worded(a), _worded(b), where, ORDER)
+    likely = KEPT
+    if a is not None and b is not None and (a.kind, a.source) == (b.kind, b.source):
+        likely = _likely(canonical(a.subject), canonical(b.subject))
+    return NonDeterminism(_worded(a), _worded(b), where, likely)
+
+
+def _worded(record: TraceRecord | None) -> str:
+    return "the end" if record is None else f"{record.source}: {sentence(record)}"
+
+
+def _same_multiset(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> bool:
+    """Tell whether the same things happen soon, in another order."""
+    surplus: Counter[tuple[str, ...]] = Counter()  # of the first trace; below 0: of the second
+    for a, b in zip(one[:_NEARBY], two[:_NEARBY], strict=False):
+        for record, change in ((a, 1), (b, -1)):
+            what = _unnumbered(record)
+            surplus[what] += change
+            if not surplus[what]:
+                del surplus[what]
+        if not surplus:
+            return True
+    return False
+
+
+def _unnumbered(record: TraceRecord) -> tuple[str, ...]:
+    """Return the texts of a record without the numbers of unnamed programs and actors.
+
+    They are numbered in the order of their start, which is what may have changed.
+    """
+    texts = record.kind, record.source, record.target, canonical(record.subject)
+    return tuple(_NUMBERED.sub("#", text) for text in texts)
+
+
+def _likely(one: str, two: str) -> str:
+    """Guess the cause from two texts of what should be one value."""
+    if _IN_A_REPR.search(one):
+        one, two = _IN_A_REPR.sub("0x", one), _IN_A_REPR.sub("0x", two)
+        if one == two:
+            return ADDRESS
+    a, b = _WORDS.findall(one), _WORDS.findall(two)
+    if a != b and sorted(a) == sorted(b):
+        return ORDER
+    numbers = [_real(word) for word in {*a} ^ {*b} if _NUMBER.fullmatch(word)]
+    this_year = time.gmtime().tm_year
+    years = [int(year) for text in (one, two) for year in _TIME_OF_DAY.findall(text)]
+    if any(abs(year - this_year) <= 1 for year in years) or any(map(_is_clock, numbers)):
+        return CLOCK
+    if _CHANCE.search(one) and _CHANCE.search(two):
+        return CHANCE
+    if any(number >= _ADDRESS and number == int(number) for number in numbers):
+        return ADDRESS
+    return KEPT
+
+
+def _real(word: str) -> float:
+    try:
+        return float(word)
+    except OverflowError:
+        return 0.0
+
+
+def _is_clock(number: float) -> bool:
+    """Tell whether a number is what one of the machine's clocks shows."""
+    clocks = time.time(), time.monotonic(), time.perf_counter()
+    near = (abs(number / unit - clocks[0]) < _DAY for unit in _UNITS)
+    # These count from an unknown moment, so only a very close number is taken for their time.
+    since = (abs(number / unit - c) < 60 for unit in (1, 10**9) for c in clocks[1:])  # noqa: PLR2004
+    return any(near) or (number != int(number) and any(since)) or (number > _ADDRESS and any(since))
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,29 +1,170 @@
-"""Carry out a fault between two steps: crash, pause, slow, partition, drop, delay and others."""
+"""Carry out a fault between two steps: pause, partition, or lose and reorder messages."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from copy import copy as duplicated
+from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.fibers.virtual_clock import SECOND
-from effactor_interpreters.simulation.events.events import Delivery
-from effactor_interpreters.simulation.faults.events import in_words
-from effactor_interpreters.simulation.faults.messages import (
-    copy,
-    has_room,
-    is_message,
-    lose,
-    next_in_line,
-    overtake,
+from effactor.errors import AskLost
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.simulation.events.events import (
+    Delivery,
+    Event,
+    Return,
+    Returning,
+    Taking,
 )
+from effactor_interpreters.simulation.faults.events import in_words
 from effactor_interpreters.simulation.faults.state import Cut
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from typing_extensions import TypeIs
+
+    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.choices.script import RecordedFault
-    from effactor_interpreters.simulation.events.events import Event
+    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.faults.injection import FaultInjector
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+def is_message(event: Event) -> TypeIs[Delivery | Return]:
+    """Tell whether an event is a message, or a reply, that a network carries.
+
+    Notices of start, stop and watch are not, nor the error `AskLost`, nor what a user's own inbox
+    will hand out: that is not known before. What waits in an inbox of effactor's is: it was put
+    there at once, because its sender has to learn whether there is room.
+    """
+    if type(event) is Delivery:
+        return not event.urgent and not isinstance(event.subject, SystemMessage)
+    if type(event) is Taking:
+        return event.item is not None and event.item.place is not None
+    return type(event) is Return and not event.is_notice and not isinstance(event.subject, AskLost)
+
+
+def lose(world: SimulatedWorld, event: Delivery | Return) -> None:
+    """Lose a message or a reply: it never arrives.
+
+    An ask ends all the same: with its timeout, or with the error `AskLost` if it has none.
+
+    Args:
+        event: The message; it is taken out.
+    """
+    world.take_out(event)
+    if isinstance(event, Return):
+        reply, target, asker, message = event.reply, event.source, event.target, None
+        message = getattr(reply, "message", event.subject)
+    else:
+        if event.reply is None:
+            return
+        reply, target, asker, message = event.reply, event.target, event.source, event.subject
+        if isinstance(reply, Returning):
+            reply = reply.asked
+    if reply.done() or has_time_limit(world, reply, asker, target, message):
+        return
+    full = f"/{world.system.name}{target}"
+    world.send_back(target, asker, AskLost(full, message), reply, "refusal")
+
+
+def has_time_limit(
+    world: SimulatedWorld, reply: Any, asker: str, target: str, message: Any
+) -> bool:
+    """Tell whether an ask ends by itself when its timeout is over."""
+    if hasattr(reply, "timer"):
+        return reply.timer is not None
+    # A future has no reference to its timer, which is found by its description.
+    what = f"timeout of {type(message).__name__} to {target}"
+    return any(timer.what == what and timer.source == asker for timer in world.timers.pending())
+
+
+def has_room(event: Event) -> bool:
+    """Tell whether a message could arrive once more: its inbox may be full."""
+    if type(event) is not Taking:
+        return True
+    cell: Any = event.cell
+    capacity = capacity_of(cell)
+    return capacity is None or cell.queue.waiting < capacity
+
+
+def capacity_of(cell: Cell) -> int | None:
+    """Return how many messages fit into an actor's mailbox; None for any number."""
+    configuration = cell.configuration
+    mailbox = None if configuration is None else configuration.props.mailbox
+    capacity: int | None = getattr(mailbox, "capacity", None)
+    return capacity
+
+
+def copy(world: SimulatedWorld, event: Delivery) -> Key:
+    """Let a message arrive once more, behind what is on its way from the same sender.
+
+    No sender waits for the reply to the copy.
+    """
+    key = (*event.key, "copy")
+    if type(event) is Taking:
+        envelope = _again(event.item)
+        envelope.place = (-event.order[0], world.number(), key)
+        world.run_step(lambda _: event.cell.accept(envelope))
+        return key
+    made = Delivery(
+        -event.order[0],
+        world.number(),
+        key,
+        event.source,
+        event.cell,
+        _again(event.item),
+        None,
+        urgent=False,
+    )
+    world.under_way.send(made)
+    return key
+
+
+def _again(item: Any) -> Any:
+    if type(item) is not MessageEnvelope:
+        return item
+    made = duplicated(item)
+    made.reply = None
+    return made
+
+
+def next_in_line(event: Event) -> Delivery | None:
+    """Find the message behind another one, if it may overtake.
+
+    Returns:
+        The next of the same sender to the same receiver; None if there is none.
+    """
+    if type(event) is Taking:
+        return _next_in_inbox(event)
+    if type(event) is not Delivery:
+        return None
+    line = event.line
+    if len(line) < 2 or line[0] is not event:  # noqa: PLR2004
+        return None
+    following = line[1]
+    return following if is_message(following) else None
+
+
+def _next_in_inbox(event: Taking) -> Taking | None:
+    cell: Any = event.cell
+    line = [each for each in cell.queue.inbox.candidates() if each.source == event.source]
+    if len(line) < 2 or line[0] is not event.item:  # noqa: PLR2004
+        return None
+    following = Taking(cell, line[1])
+    return following if is_message(following) else None
+
+
+def overtake(event: Delivery, following: Delivery) -> None:
+    """Let a message change places with the next in line."""
+    if type(event) is Taking:
+        cell: Any = event.cell
+        cell.queue.inbox.swap(event.item, following.item)
+        return
+    line = event.line
+    line[0], line[1] = line[1], line[0]
+
 
 _FAULT: Final = "fault: "
 

@@ -9,8 +9,7 @@ from effactor_interpreters.runtime.lifecycle.instance import crash
 from effactor_interpreters.runtime.lifecycle.revival import Bystanders, can_revive, revive
 from effactor_interpreters.runtime.messages.envelope import item_of
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.scheduling.closed_mailbox import stopped_error
-from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, stopped_error
 from effactor_interpreters.simulation.events.events import Delivery
 from effactor_interpreters.simulation.footprints.footprint import process
 

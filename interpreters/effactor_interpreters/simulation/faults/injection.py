@@ -7,23 +7,21 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
-from effactor.faults._fault import OUTCOMES
-from effactor.faults._recoverable import Situation
-from effactor.faults._sides import BOTH_WAYS, ONE_WAY
-from effactor_interpreters.fibers.virtual_clock import SECOND
+from effactor.faults._budget import Situation
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY, OUTCOMES
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.simulation.choices.script import RecordedFault, identity
 from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing
-from effactor_interpreters.simulation.faults.actions import perform
-from effactor_interpreters.simulation.faults.events import FaultEvent, Spared, in_words
-from effactor_interpreters.simulation.faults.messages import (
+from effactor_interpreters.simulation.faults.actions import (
     capacity_of,
     has_room,
     is_message,
     next_in_line,
+    perform,
 )
-from effactor_interpreters.simulation.faults.partitions import FEW, splits
+from effactor_interpreters.simulation.faults.events import FEW, FaultEvent, Spared, in_words, splits
 from effactor_interpreters.simulation.faults.state import Cut, FaultState
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from effactor.faults._sides import BOTH_WAYS, ONE_WAY
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY
 from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.simulation.events.events import Delivery, Return
 

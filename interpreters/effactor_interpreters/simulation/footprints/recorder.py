@@ -38,7 +38,7 @@ from effactor_interpreters.simulation.footprints.footprint import (
     on_behalf_of,
     process,
 )
-from effactor_interpreters.simulation.footprints.shared import untracked
+from effactor_interpreters.simulation.footprints.tracked import untracked
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

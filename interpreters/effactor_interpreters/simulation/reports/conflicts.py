@@ -13,14 +13,14 @@ import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.tape import Following, UniformRandom
+from effactor_interpreters.simulation.choices.script import Following, UniformRandom
 from effactor_interpreters.simulation.reports.accesses import Accesses, calls_in
-from effactor_interpreters.simulation.reports.words import place
+from effactor_interpreters.simulation.reports.explain import place
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor_interpreters.simulation.choices.tape import Chooser
+    from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.reports.accesses import Access, Call
     from effactor_interpreters.simulation.scenario.run import Run

@@ -1,19 +1,249 @@
-"""Draw a trace as a sequence diagram in plain text, for terminals."""
+"""Draw a trace as a sequence diagram in plain text, for terminals.
+
+A round is a group of successive records that comes again at once.
+
+None of them is an event: a message to a stopped actor is never sent, and an ask that would close a
+circle of waits is taken back at once. So the trace, and with it the digest of a run, is without
+them. But a failure may be about nothing else.
+"""
 
 from __future__ import annotations
 
+import re
+from copy import copy
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
-from effactor.traces._wording import brief
+from typing_extensions import override
+
+from effactor.errors import Deadlock
+from effactor.traces._record import TraceRecord, brief
+from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.timers import ending
-from effactor_interpreters.simulation.reports.folding import fold
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-    from effactor.traces._record import TraceRecord
-    from effactor.traces._trace import Trace
+    from effactor_interpreters.simulation.exploration.explore import Failure
+
+
+_LONGEST: Final = 32
+"""Records in a round, at most."""
+
+_FEWEST: Final = 3
+"""Fewest equal rounds that are folded: two may be the race itself."""
+
+_FEWEST_ALIKE: Final = 10
+"""Fewest rounds that are folded if their values differ."""
+
+_MANY: Final = 60
+"""From more records than this on, rounds are folded although their values differ."""
+
+
+@dataclass(frozen=True, slots=True)
+class Again:
+    """How often a round came again.
+
+    Attributes:
+        length: How many records it has.
+        times: How many times it came again.
+        is_equal: Whether with the same values.
+    """
+
+    length: int
+    times: int
+    is_equal: bool
+
+    @property
+    def records(self) -> int:
+        """How many records are left out."""
+        return self.length * self.times
+
+    def remark(self) -> str:
+        """Say it as other remarks do: `<- the last 4 events repeated 96 times`."""
+        what = "this" if self.length == 1 else f"the last {self.length} events"
+        values = "" if self.is_equal else ", with other values"
+        return f"<- {what} repeated {self.times:,} times{values}"
+
+
+@dataclass(frozen=True, slots=True)
+class Folded:
+    """What is drawn of a trace.
+
+    Attributes:
+        records: The records, of rounds that come again only the first.
+        again: What came again, by number of the last record of the round.
+    """
+
+    records: list[TraceRecord] = field(default_factory=list["TraceRecord"])
+    again: dict[int, Again] = field(default_factory=dict[int, Again])
+
+    def remarks(self) -> dict[int, str]:
+        """Say what came again, by number of the record."""
+        return {step: again.remark() for step, again in self.again.items()}
+
+
+def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
+    """Fold rounds that are equal but for their times; in a long trace also those that are alike."""
+    looks = [
+        r.step if r.step in marked else (r.kind, r.source, r.target, brief(r.subject))
+        for r in records
+    ]
+    folded = _folded(records, looks, _FEWEST, is_equal=True)
+    if len(folded.records) <= _MANY:
+        return folded
+    kept = {*marked, *folded.again}
+    looks = [
+        r.step if r.step in kept else (r.kind, r.source, r.target, type(r.subject).__name__)
+        for r in folded.records
+    ]
+    alike = _folded(folded.records, looks, _FEWEST_ALIKE, is_equal=False)
+    return Folded(alike.records, folded.again | alike.again)
+
+
+def _folded(
+    records: Sequence[TraceRecord], looks: Sequence[object], fewest: int, *, is_equal: bool
+) -> Folded:
+    numbers: dict[object, int] = {}
+    known = [numbers.setdefault(look, len(numbers)) for look in looks]
+    folded = Folded()
+    at = 0
+    while at < len(known):
+        length, rounds = _rounds(known, at, fewest)
+        if not is_equal and rounds > 1:
+            rounds -= 1  # the latest values may be what the failure is about
+        folded.records.extend(records[at : at + length])
+        if rounds > 1:
+            again = Again(length, rounds - 1, is_equal)
+            folded.again[records[at + length - 1].step] = again
+        at += length * rounds
+        if not is_equal and rounds > 1:
+            folded.records.extend(records[at : at + length])
+            at += length
+    return folded
+
+
+def _rounds(looks: Sequence[int], at: int, fewest: int) -> tuple[int, int]:
+    """Find the shortest round that begins at a place, and how many like it follow at once."""
+    for length in range(1, _LONGEST + 1):
+        end = at + length
+        while end < len(looks) and looks[end] == looks[end - length]:
+            end += 1
+        rounds = (end - at) // length
+        if rounds >= fewest:
+            return length, rounds
+    return 1, 1
+
+
+# The sentences of `Deadlock.waiting`: the error holds texts only, so that it can be pickled.
+_WAITS: Final = re.compile(r"/[^/ ]+(/\S+) waits for /[^/ ]+(/\S+) \((\w+)\)")
+
+
+class _Words:
+    """Stands for a message in a diagram, with words of its own."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+
+    @override
+    def __repr__(self) -> str:
+        return self._text
+
+
+def with_untraced(
+    drawn: Sequence[TraceRecord],
+    dead_letters: Iterable[TraceRecord],
+    late: Iterable[TraceRecord],
+    error: BaseException,
+) -> tuple[TraceRecord, ...]:
+    """Add dead letters and waits to the records of a diagram.
+
+    Args:
+        dead_letters: The dead letters; each has the number of the latest record before it.
+        late: Messages that a timer has beaten; each has the number of the timer's record.
+
+    Returns:
+        The records, with the added ones in their places: these have numbers below 0.
+    """
+    after: dict[int, list[TraceRecord]] = {}
+    for letter in dead_letters:
+        after.setdefault(letter.step, []).append(letter)
+    beaten = {message.step: message for message in late}
+    found: list[TraceRecord] = []
+    added = 0
+    for record in drawn:
+        found.append(record)
+        if record.step in beaten:
+            added += 1
+            message = beaten[record.step]
+            words = _Words(f"late {brief(message.subject)}")
+            found.append(replace(message, step=-added, subject=words, time=record.time))
+        for letter in after.get(record.step, ()):
+            words = _Words(f"{brief(letter.subject)} unhandled")
+            if record.kind in {"tell", "unstashed"} and record.subject is letter.subject:
+                found[-1] = replace(record, subject=words)  # it arrived, but too late
+            else:
+                added += 1
+                found.append(replace(letter, step=-added, subject=words))
+    if isinstance(error, Deadlock) and error.cycle:
+        # Before somebody receives this error, which ends the circle.
+        told = (i for i, r in enumerate(found) if r.kind == "failure" and r.subject is error)
+        at = next(told, len(found))
+        found[at:at] = _circle(error, found[at - 1].time if at else 0.0, added)
+    return tuple(found)
+
+
+def _circle(error: Deadlock, at: float, added: int) -> Iterator[TraceRecord]:
+    """Draw who waits for whose reply."""
+    waits = filter(None, map(_WAITS.fullmatch, error.waiting))
+    for number, found in enumerate(waits, added + 1):
+        who, whom, what = found.groups()
+        yield TraceRecord(-number, "tell", who, whom, _Words(f"waits ({what})"), at)
+
+
+def with_clients(failure: Failure) -> Failure:
+    """Name the tasks and programs of a failure as people know them.
+
+    Returns:
+        The same failure for people to read; its paths are not those of a replay.
+    """
+    names = failure.clients
+    if not names:
+        return failure
+
+    paths = "|".join(re.escape(path[1:]) for path in names)
+
+    def name(found: re.Match[str]) -> str:
+        path = names[f"/{found[2]}"]
+        return path if found[1] else short(path)
+
+    def named(texts: Iterable[str]) -> tuple[str, ...]:
+        return tuple(re.sub(rf"(?<!\w)(/?)({paths})(?![\w/])", name, text) for text in texts)
+
+    error = failure.error
+    if isinstance(error, Deadlock):
+        error = copy(error)
+        error.waiting = named(error.waiting)
+    return replace(
+        failure,
+        error=error,
+        deviations=named(failure.deviations),
+        passing=named(failure.passing),
+        conflict=named([failure.conflict])[0],
+        trace=Trace(renamed(failure.trace, names)),
+        dead_letters=renamed(failure.dead_letters, names),
+        late=renamed(failure.late, names),
+    )
+
+
+def renamed(records: Iterable[TraceRecord], names: Mapping[str, str]) -> tuple[TraceRecord, ...]:
+    """Put the names of clients into records, in place of paths."""
+    return tuple(
+        replace(r, source=names.get(r.source, r.source), target=names.get(r.target, r.target))
+        for r in records
+    )
+
 
 _ROWS: Final = 24
 _COLUMNS: Final = 6

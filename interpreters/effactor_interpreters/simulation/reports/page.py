@@ -14,8 +14,14 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._quoting import one_line
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.reports.diagram import ARROWS, SHOWN, label, note
-from effactor_interpreters.simulation.reports.folding import Folded, fold
+from effactor_interpreters.simulation.reports.diagram import (
+    ARROWS,
+    SHOWN,
+    Folded,
+    fold,
+    label,
+    note,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

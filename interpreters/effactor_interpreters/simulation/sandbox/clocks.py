@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.sandbox.active_world import current_world
+from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
     from collections.abc import Callable

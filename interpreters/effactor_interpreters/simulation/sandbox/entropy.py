@@ -11,7 +11,7 @@ from functools import lru_cache
 from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.simulation.sandbox.active_world import current_world
+from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
     from collections.abc import Callable

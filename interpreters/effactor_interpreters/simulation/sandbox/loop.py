@@ -20,8 +20,8 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.errors import Livelock
-from effactor_interpreters.fibers.notes import OWN_FOLDERS
-from effactor_interpreters.fibers.virtual_clock import SECOND
+from effactor_interpreters.fibers.signals import OWN_FOLDERS
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO

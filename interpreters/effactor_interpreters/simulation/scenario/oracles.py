@@ -17,7 +17,6 @@ from effactor.consistency._linearizability import linearizable
 from effactor.errors import Violation
 from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
-from effactor_interpreters.simulation.scenario.history import RecordedHistory
 from effactor_interpreters.simulation.scenario.properties import (
     Always,
     Eventually,
@@ -25,6 +24,7 @@ from effactor_interpreters.simulation.scenario.properties import (
     LeadsTo,
     Property,
     Quiet,
+    RecordedHistory,
     name_of,
 )
 

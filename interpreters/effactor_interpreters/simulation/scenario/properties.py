@@ -1,4 +1,4 @@
-"""The properties behind `sim.always`, `sim.eventually` and others, and when each is checked."""
+"""The properties behind `sim.always`, `sim.eventually` and others, and `sim.history`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,39 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor._quoting import quoted
+from effactor.consistency._history import History
 from effactor.errors import Violation
-from effactor_interpreters.fibers.virtual_clock import SECOND
+from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.consistency._history import Outcome
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+class RecordedHistory(History):
+    """Records operations, and notes a write in the footprints: the check depends on their order."""
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        super().__init__(clock=world.clock)
+        self._world = world
+
+    def _touch(self) -> None:
+        if self._world.footprints is not None:
+            self._world.footprints.write(("history",))
+
+    @override
+    def invoke(self, operation: Any, *, client: str = "", at: float | None = None) -> int:
+        self._touch()
+        client = self._world.clients.named(self._world.sender(), client, operation)
+        return super().invoke(operation, client=client, at=at)
+
+    @override
+    def end(self, outcome: Outcome, number: int, result: Any, *, at: float | None = None) -> None:
+        self._touch()
+        super().end(outcome, number, result, at=at)
+
 
 _SHOWN: Final = 8
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Generic, TypeAlias, overload
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import error_text, quoted
-from effactor.programs._buggify import decides
-from effactor.traces._html import for_notebooks
+from effactor.programs._environment import decides
+from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
@@ -19,12 +19,11 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     conditions_of,
 )
-from effactor_interpreters.simulation.choices.script_chooser import Retracing
-from effactor_interpreters.simulation.choices.tape import Tape, UniformRandom
+from effactor_interpreters.simulation.choices.script import Retracing, Tape, UniformRandom
 from effactor_interpreters.simulation.choices.token import Recording, TimeMode
 from effactor_interpreters.simulation.events.events import Delivery, Firing, Return
-from effactor_interpreters.simulation.faults.swarm import Swarm
-from effactor_interpreters.simulation.footprints.shared import track
+from effactor_interpreters.simulation.faults.events import Swarm
+from effactor_interpreters.simulation.footprints.tracked import track
 from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -34,7 +33,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_time,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.recorded_choices import RecordedChoices
+from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 from effactor_interpreters.simulation.scenario.simulation import Simulation, perform
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -43,9 +42,8 @@ if TYPE_CHECKING:
 
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.script import Mode, Script
-    from effactor_interpreters.simulation.choices.tape import Chooser
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
+    from effactor_interpreters.simulation.events.in_flight import Order
 
 A = TypeVar("A")
 
@@ -172,7 +170,7 @@ class Run(Generic[A]):
     @property
     def died(self) -> tuple[str, ...]:
         """Tasks that failed without being awaited, in words."""
-        from effactor_interpreters.simulation.reports.words import place
+        from effactor_interpreters.simulation.reports.explain import place
 
         return tuple(
             f"{name} failed with {error_text(error)} at {place(error)}"
@@ -200,7 +198,7 @@ class Run(Generic[A]):
     @property
     def deviations(self) -> tuple[str, ...]:
         """The choices that were not the default, and the faults, in words."""
-        from effactor_interpreters.simulation.reports.words import in_words
+        from effactor_interpreters.simulation.reports.explain import in_words
 
         said = [(each[0], in_words(*each)) for each in self._world.options.deviations]
         said += [(step, fault.describe()) for step, fault in self._world.faults_in_words]

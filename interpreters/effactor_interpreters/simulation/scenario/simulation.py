@@ -16,10 +16,9 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.errors import ActorNotFound, Deadlock, Livelock
-from effactor.faults._clocks import check_clock
-from effactor.faults._sides import sides_of
-from effactor.programs._arguments import a_ref, check_spawn
+from effactor.faults._fault import check_clock, sides_of
 from effactor.programs._exits import Interrupted
+from effactor.programs._operation import a_ref, check_spawn
 from effactor.programs._program import Program
 from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.synchronous import answer_of
@@ -33,8 +32,8 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.simulation.faults.state import Cut
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 from effactor_interpreters.simulation.scenario.oracles import Oracles
-from effactor_interpreters.simulation.scenario.recorded_operations import operations_of
-from effactor_interpreters.simulation.world.settling import PATIENCE, STEADY, Rounds
+from effactor_interpreters.simulation.scenario.recording import operations_of
+from effactor_interpreters.simulation.world.options import PATIENCE, STEADY, Rounds
 from effactor_interpreters.simulation.world.wait_graph import deadlock, waiting
 
 if TYPE_CHECKING:

@@ -1,5 +1,11 @@
 """Shrink a failing run: to the fewest faults, then deviations, then steps.
 
+Actors share nothing, so the outcome of a run depends only on the order in which each actor receives
+its messages. How the steps of several actors interleave makes no difference, and a strategy that
+draws at random changes it everywhere. Of the equivalent orders, the one with the fewest changes is
+the easiest to read: Jalbert, Sen, "A Trace Simplification Technique for Effective Debugging of
+Concurrent Programs", FSE 2010.
+
 Delta debugging (Zeller, Hildebrandt, "Simplifying and Isolating Failure-Inducing Input",
 2002) over faults and deviations; what is taken out is replaced by the default, never by a
 random choice. Then the events are brought nearer to the default order (`reorder`), after which
@@ -9,22 +15,92 @@ fewer deviations.
 
 from __future__ import annotations
 
+from collections import deque
 from dataclasses import replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.script import Script
-from effactor_interpreters.simulation.choices.script_chooser import Retracing
-from effactor_interpreters.simulation.shrinking.reorder import Noting, Reordering
-from effactor_interpreters.simulation.strategies.systematic import Deviations
+from effactor_interpreters.simulation.choices.script import Retracing, Script
+from effactor_interpreters.simulation.strategies.strategy import Deviations
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor_interpreters.simulation.choices.script import Mode
-    from effactor_interpreters.simulation.choices.tape import Chooser
+    from effactor_interpreters.simulation.choices.script import Chooser, Mode
+    from effactor_interpreters.simulation.events.events import Event, Key
     from effactor_interpreters.simulation.scenario.run import Run
+
+
+class Noting:
+    """Chooses as another chooser does, and records what happens.
+
+    Attributes:
+        events: What happened, in order.
+    """
+
+    sees_all: bool = True
+
+    def __init__(self, chooser: Chooser) -> None:
+        self.events: list[Event] = []
+        self._chooser = chooser
+
+    def __call__(self, position: int, options: Sequence[Event]) -> int:
+        """Take what the other takes."""
+        index = self._chooser(position, options) if len(options) > 1 else 0
+        self.events.append(options[index])
+        return index
+
+
+class Reordering:
+    """Chooses the default, as long as each actor receives the same events as in an earlier run.
+
+    Args:
+        removing: What to choose where the default would come too early for its receiver: True for
+            the event that has to happen before it, False for the first option that does not come
+            too early. Neither is always better.
+    """
+
+    sees_all: bool = True
+
+    def __init__(self, events: Sequence[Event], *, removing: bool) -> None:
+        self._events = events
+        self._removing = removing
+        self._numbers: dict[Key, int] = {event.key: n for n, event in enumerate(events)}
+        self._left: dict[str, deque[int]] = {}  # by receiver: what it has yet to receive
+        for number, event in enumerate(events):
+            self._left.setdefault(event.target, deque()).append(number)
+
+    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+        """Take the default, if its receiver had nothing else first."""
+        timely: dict[int, int] = {}  # index of the option, by the event's number
+        for index, event in enumerate(options):
+            left = self._left.get(event.target)
+            if left and left[0] == self._numbers.get(event.key):
+                timely[left[0]] = index
+        if not timely:
+            return 0  # it has become another run
+        number = next(iter(timely))
+        if timely[number] and self._removing:
+            number = self._in_the_way(options[0], timely, number)
+        self._left[self._events[number].target].popleft()
+        return timely[number]
+
+    def _in_the_way(self, default: Event, timely: dict[int, int], otherwise: int) -> int:
+        """Find the option that must happen first, so that the default comes in its order."""
+        left = self._left.get(default.target)
+        while left:
+            number = left[0]
+            if number in timely:
+                return number
+            cause = -self._events[number].order[0] - 1  # steps are counted from 1
+            if cause < 0:
+                break
+            left = self._left[self._events[cause].target]
+            if left and left[0] > cause:
+                break  # it came about, and waits for something else
+        return otherwise
+
 
 RERUNS: Final = 300
 """Runs that shrinking may take."""

@@ -15,11 +15,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor_interpreters.simulation.strategies.dpor import PartialOrderReduction
-from effactor_interpreters.simulation.strategies.pct import ProbabilisticConcurrencyTesting
 from effactor_interpreters.simulation.strategies.portfolio import Portfolio
-from effactor_interpreters.simulation.strategies.pos import PartialOrderSampling
-from effactor_interpreters.simulation.strategies.random_walk import Random
-from effactor_interpreters.simulation.strategies.systematic import Deviations, Exhaustive
+from effactor_interpreters.simulation.strategies.randomized import (
+    PartialOrderSampling,
+    ProbabilisticConcurrencyTesting,
+    Random,
+)
+from effactor_interpreters.simulation.strategies.strategy import Deviations, Exhaustive
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -5,10 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.simulation.strategies.dpor import PartialOrderReduction
-from effactor_interpreters.simulation.strategies.pct import ProbabilisticConcurrencyTesting
-from effactor_interpreters.simulation.strategies.pos import PartialOrderSampling
-from effactor_interpreters.simulation.strategies.random_walk import Random
-from effactor_interpreters.simulation.strategies.systematic import Deviations
+from effactor_interpreters.simulation.strategies.randomized import (
+    PartialOrderSampling,
+    ProbabilisticConcurrencyTesting,
+    Random,
+)
+from effactor_interpreters.simulation.strategies.strategy import Deviations
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.strategies.strategy import Observed, Proposal, Strategy

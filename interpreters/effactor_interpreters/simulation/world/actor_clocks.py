@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.virtual_clock import EPOCH, SECOND
+from effactor_interpreters.fibers.synchronous import EPOCH, SECOND
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 
 if TYPE_CHECKING:

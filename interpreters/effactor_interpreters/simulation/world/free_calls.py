@@ -1,4 +1,4 @@
-"""What `free_call` does in a simulation: call the function, or what `sim.answer` put in its place.
+"""What a simulation returns in place of the outside: random numbers, and `free_call`.
 
 Two functions may well read and write one database, or one variable behind the fakes of a
 scenario. So the order of any two calls may matter, and all count as accesses to one object.
@@ -8,19 +8,82 @@ from __future__ import annotations
 
 from collections.abc import Coroutine, Generator
 from inspect import isawaitable, iscoroutine
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
 from effactor.faults._fault import called
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
-from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
+from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+class Randomness:
+    """Generators for programs, for handlers and for names: none disturbs another.
+
+    Args:
+        footprints: Records each draw; None if not needed.
+
+    Attributes:
+        drawn_from_module: Whether the functions of the module `random` were used.
+    """
+
+    __slots__ = (
+        "_footprints",
+        "_identities",
+        "_of_handlers",
+        "_of_programs",
+        "_seed",
+        "drawn_from_module",
+    )
+
+    def __init__(self, seed: int, footprints: Footprints | None) -> None:
+        self.drawn_from_module: bool = False
+        self._seed = seed
+        self._footprints = footprints
+        self._of_programs: Random | None = None
+        self._of_handlers: Random | None = None
+        self._identities: Random | None = None
+
+    @property
+    def of_programs(self) -> Random:
+        """What `free_random` and the like draw from."""
+        self._touch()
+        if self._of_programs is None:
+            self._of_programs = Random(f"{self._seed}:program")
+        return self._of_programs
+
+    @property
+    def of_handlers(self) -> Random:
+        """What replaces the randomness of the operating system."""
+        self._touch()
+        if self._of_handlers is None:
+            self._of_handlers = Random(f"{self._seed}:entropy")
+        return self._of_handlers
+
+    def identity(self) -> str:
+        """Draw 32 hexadecimal digits."""
+        self._touch()
+        if self._identities is None:
+            self._identities = Random(f"{self._seed}:identities")
+        return f"{self._identities.getrandbits(128):032x}"
+
+    @property
+    def was_drawn(self) -> bool:
+        """Whether anything was drawn that a program or a handler has seen."""
+        return (
+            self._of_programs is not None or self._of_handlers is not None or self.drawn_from_module
+        )
+
+    def _touch(self) -> None:
+        if self._footprints is not None:
+            self._footprints.write(RANDOM)
 
 
 def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:

@@ -1,20 +1,76 @@
-"""`Options`: what may happen next in the simulated world, and which of it does."""
+"""What may happen next in the simulated world, which of it does, and when it has settled.
+
+Heartbeats, polling and endless retries keep a run going without any progress. So time is
+counted in rounds here, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
+2000): a round is over when each timer that was set at its beginning has fired or been
+cancelled, and no message is under way. What liveness demands must have happened after some rounds.
+"""
 
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final
 
+from typing_extensions import override
+
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.events.timers import SOON
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 
 if TYPE_CHECKING:
+    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+class RunQueue(deque[Any]):
+    """Cells and fibers that are ready; tells the world of the fiber that it hands out."""
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        super().__init__()
+        self._world = world
+
+    @override
+    def append(self, item: Any, /) -> None:
+        """Put in one that is ready; after the tasks that are, if it has run for too long."""
+        world = self._world
+        if world.is_out_of_fuel:
+            world.is_out_of_fuel = False
+            world.loop().call_soon(item.owner.system.make_ready, item)
+        else:
+            super().append(item)
+
+    @override
+    def popleft(self) -> Any:
+        """Take the next one."""
+        world = self._world
+        item = super().popleft()
+        world.fiber = item if isinstance(item, Fiber) else None
+        if world.footprints is not None:
+            world.footprints.ran(item)
+        return item
+
+
+class BusyMailbox(deque[Any]):
+    """The mailbox of a busy actor: it holds only items of the runtime, and sends what is appended.
+
+    Messages travel through the world, which decides when each arrives: one that went
+    straight in here would overtake those that its sender has sent before.
+    """
+
+    def __init__(self, cell: Cell) -> None:
+        super().__init__()
+        self._cell = cell
+
+    @override
+    def append(self, item: Any, /) -> None:
+        """Send *item*."""
+        self._cell.system.world.deliver(self._cell, item)
 
 
 class Options:
@@ -112,3 +168,84 @@ class Options:
                 if type(passed_over) is WakeUp:
                     passed_over.is_late = True
         return event
+
+
+STEADY: Final = 5
+"""A run has settled when for so many rounds only timers have fired that always come back."""
+
+PATIENCE: Final = 100
+"""After so many rounds nothing new is expected, whatever the timers are for."""
+
+_EARLY: Final = 100
+_BEATS: Final = 200
+
+
+class Rounds:
+    """Counts the rounds since something began.
+
+    Args:
+        ending: Whether all that is left is to settle. Then no message waits for ever: timers
+            come before messages in the first rounds alone.
+
+    Attributes:
+        passed: How many rounds are over.
+        steady: In how many of them, without a break up to now, only timers have fired that
+            always come back.
+        is_fair: Whether timers wait until no message is under way.
+        is_cut: Whether a round was ended early, as others had fired often before one of its timers.
+        rested: The step before which no message was under way the last time.
+    """
+
+    __slots__ = (
+        "_early",
+        "_ending",
+        "_fired",
+        "_left",
+        "_others",
+        "_world",
+        "is_cut",
+        "is_fair",
+        "passed",
+        "rested",
+        "steady",
+    )
+
+    def __init__(self, world: SimulatedWorld, *, ending: bool = False) -> None:
+        self.passed: int = 0
+        self.steady: int = 0
+        self.is_fair: bool = False
+        self.is_cut: bool = False
+        self.rested: int = world.steps
+        self._world = world
+        self._ending = ending
+        self._left: list[VirtualTimer] = world.timers.pending()  # of those that it began with
+        self._fired = 0
+        self._others = False
+        self._early = 0
+
+    def fires(self, timer: VirtualTimer, *, early: bool) -> None:
+        """Learn that a timer is about to fire."""
+        if early:
+            self._early += 1
+            self.is_fair = self._ending and (self.is_fair or self._early >= _EARLY)
+        else:
+            self.rested = self._world.steps
+            self._count()
+        self._fired += 1
+        self._others = self._others or not timer.recurs
+
+    def _count(self) -> None:
+        """Begin another round if this one is over."""
+        left, injector = self._left, self._world.injector
+        while left and (
+            left[-1].cancelled or (injector is not None and injector.state.stops(left[-1]))
+        ):
+            left.pop()
+        if left and self._fired < _BEATS:
+            return
+        self.is_cut = bool(left)
+        self.passed += 1
+        self.steady = 0 if self._others else self.steady + 1
+        self.is_fair = self._ending and (self.is_fair or self.steady > 0)
+        self._fired, self._others = 0, False
+        self._left = self._world.timers.pending()

@@ -1,4 +1,8 @@
-"""Find deadlocks when nothing can happen any more, by the wait-for graph: who waits for whom.
+"""Find deadlocks when nothing can happen any more, by the graph of who waits for whom.
+
+`history.free_ask` and `history.free_record`, run by themselves, are all one program to the
+runtime. Tokens know it by its path, which therefore stays; people read the name of its client, or
+of the operation.
 
 Holt, "Some Deadlock Properties of Computer Systems", 1972: a circle in it is the deadlock, and
 all others wait for those on it. Nothing is recorded for that while programs run: what a program
@@ -7,21 +11,25 @@ holds, such as permits, is what it would still give back at its end, and that is
 
 from __future__ import annotations
 
+import asyncio
+from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.errors import Deadlock
 from effactor.programs._program import Always, FlatMap
-from effactor_interpreters.fibers.branches import branches_of
+from effactor.traces._record import brief
+from effactor_interpreters.fibers.coordination import Waiting
 from effactor_interpreters.fibers.forks import ForkWait
-from effactor_interpreters.fibers.frames import ENSURE, SCOPE
-from effactor_interpreters.fibers.wait_queues import Waiting
+from effactor_interpreters.fibers.frames import ENSURE, SCOPE, branches_of
 from effactor_interpreters.runtime.dispatch.driver import Driver
 from effactor_interpreters.runtime.messages.envelope import opened
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
-from effactor_interpreters.simulation.world.asyncio_waits import AsyncioWait
+from effactor_interpreters.simulation.events.wake_ups import frames_of
+from effactor_interpreters.simulation.sandbox.guard import is_users, line_of
+from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -31,7 +39,119 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
     from effactor_interpreters.runtime.system.system import System
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
+
+
+_IN_WORDS: Final[tuple[tuple[type[Any], str], ...]] = (
+    (asyncio.Lock, "a Lock"),
+    (asyncio.Event, "an Event that is never set"),
+    (asyncio.Condition, "a Condition that is never notified"),
+    (asyncio.Semaphore, "a Semaphore without free permits"),
+    (asyncio.Queue, "a Queue"),
+    (asyncio.Barrier, "a Barrier that other tasks have not reached"),
+)
+
+
+class AsyncioWait:
+    """What somebody awaits.
+
+    Attributes:
+        holder: Path of the task or handler that holds the lock it waits for; empty if it is
+            something else.
+        tasks: The tasks that it waits for.
+    """
+
+    __slots__ = ("_place", "_thing", "holder", "tasks")
+
+    def __init__(self, suspended: Any, future: Any) -> None:
+        self._place: str = ""
+        self._thing: str = ""
+        self.holder: str = ""
+        self.tasks: list[SimulatedTask[Any]] = _tasks_in(
+            [future, getattr(future, "_children", ()), _shielded_by(future)]
+        )
+        for frame in frames_of(suspended):
+            if is_users(frame.f_code.co_filename):
+                self._place = f" at {line_of(frame)}"
+                continue
+            owner = frame.f_locals.get("self")
+            self.tasks += _tasks_in([*frame.f_locals.values(), getattr(owner, "_tasks", ())])
+            for kind, words in _IN_WORDS:
+                # A barrier has a condition, and that a lock: only the lock is held by somebody.
+                if isinstance(owner, kind) and (kind is asyncio.Lock or not self._thing):
+                    self._thing = words
+                    self.holder = getattr(owner, "effactor_holder", "")
+            holder = getattr(owner, "_owner_task", None)
+            if isinstance(holder, SimulatedTask):  # of a Lock of anyio
+                self._thing, self.holder = f"a {type(owner).__name__}", holder.path
+        self.tasks = [task for task in self.tasks if task.get_coro() is not suspended]
+
+    def describe(self) -> str:
+        """Say it in words, with the line of the user's code."""
+        tasks = ", ".join(short(task.path) for task in dict.fromkeys(self.tasks))
+        return f"{self._thing or tasks or 'a future that never completes'}{self._place}"
+
+
+def _shielded_by(future: Any) -> list[Any]:
+    """Find what `asyncio.shield` lets somebody wait for: only its callback knows."""
+    callbacks = [callback for callback, _ in getattr(future, "_callbacks", None) or ()]
+    cells = [cell for each in callbacks for cell in getattr(each, "__closure__", None) or ()]
+    return [cell.cell_contents for cell in cells]
+
+
+def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
+    """Find the tasks that have not ended, also in collections."""
+    found: list[SimulatedTask[Any]] = []
+    for value in values:
+        several: Any = value if type(value) in {set, list, tuple} else (value,)
+        for each in several:
+            task: Any = each
+            if isinstance(each, SimulatedTask) and not task.done():
+                found.append(task)
+    return found
+
+
+RECORDING: Final = "/_recorded#"
+"""How the paths of such programs begin."""
+
+_WIDTH: Final = 20
+
+
+class Clients:
+    """Names tasks, and those who record operations and have no name of their own.
+
+    Attributes:
+        names: Paths for people such as `/ann#1`, by path.
+    """
+
+    def __init__(self) -> None:
+        self.names: dict[str, str] = {}
+        self._counts: Counter[str] = Counter()
+
+    def named(self, path: str, client: str, operation: Any) -> str:
+        """Learn that a client begins an operation.
+
+        Args:
+            client: The client; the path itself if none was given.
+        """
+        if not path.startswith(RECORDING):
+            return client
+        name = brief(operation, _WIDTH) if client == path else client
+        numbered = self.call(path, name)
+        return numbered if client == path else client
+
+    def call(self, path: str, name: str) -> str:
+        """Give a path a name for people; return it with its number."""
+        function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`
+        name = function if function.isidentifier() else name.replace("/", "|")
+        self._counts[name] += 1
+        numbered = f"{name}#{self._counts[name]}"
+        self.names[path] = f"/{numbered}"
+        return numbered
+
+    def name(self, path: str) -> str:
+        """Return the name for people, without a slash."""
+        return self.names.get(path, path)[1:]
+
 
 _SHOWN: Final = 3
 

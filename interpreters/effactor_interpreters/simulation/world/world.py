@@ -15,15 +15,13 @@ from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
 from effactor.errors import Livelock, MailboxFull
-from effactor.traces._record import TraceRecord
-from effactor.traces._wording import brief
-from effactor_interpreters.fibers.notes import reported
-from effactor_interpreters.fibers.signals import FATAL
-from effactor_interpreters.fibers.virtual_clock import SECOND
+from effactor.traces._record import TraceRecord, brief
+from effactor_interpreters.fibers.signals import FATAL, reported
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread, outside_threads
-from effactor_interpreters.runtime.lifecycle.death_watch import DeathNotice
+from effactor_interpreters.runtime.lifecycle.termination import DeathNotice
 from effactor_interpreters.runtime.messages.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
 from effactor_interpreters.runtime.messages.system_messages import (
@@ -33,11 +31,10 @@ from effactor_interpreters.runtime.messages.system_messages import (
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import elsewhere
 from effactor_interpreters.runtime.scheduling.states import IDLE
-from effactor_interpreters.runtime.scheduling.thread_check import elsewhere
-from effactor_interpreters.runtime.shutdown.abandon import abandon
-from effactor_interpreters.runtime.shutdown.quiescence import is_busy
-from effactor_interpreters.runtime.system.names import Names
+from effactor_interpreters.runtime.shutdown.gate import abandon, is_busy
+from effactor_interpreters.runtime.system.registry import Names
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Beginning,
@@ -52,16 +49,16 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.events.in_flight import InFlight
 from effactor_interpreters.simulation.events.timers import TIMEOUT, Timers, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp, WakeUps, place_of
+from effactor_interpreters.simulation.faults.actions import capacity_of
 from effactor_interpreters.simulation.faults.crashes import Crashes
 from effactor_interpreters.simulation.faults.injection import FaultInjector
-from effactor_interpreters.simulation.faults.messages import capacity_of
 from effactor_interpreters.simulation.footprints.footprint import CLOCK, SPINNING, process
 from effactor_interpreters.simulation.footprints.tracked import (
     TrackedCells,
     TrackedDeadLetters,
     TrackedRoutes,
 )
-from effactor_interpreters.simulation.sandbox import recursion
+from effactor_interpreters.simulation.sandbox import guard
 from effactor_interpreters.simulation.sandbox.guard import escape
 from effactor_interpreters.simulation.sandbox.loop import (
     SimulatedFuture,
@@ -70,14 +67,10 @@ from effactor_interpreters.simulation.sandbox.loop import (
 )
 from effactor_interpreters.simulation.world import free_calls
 from effactor_interpreters.simulation.world.actor_clocks import Clocks
-from effactor_interpreters.simulation.world.client_names import Clients
-from effactor_interpreters.simulation.world.mutation import MutableMessages
-from effactor_interpreters.simulation.world.options import Options
-from effactor_interpreters.simulation.world.randomness import Randomness
-from effactor_interpreters.simulation.world.run_queue import BusyMailbox, RunQueue
-from effactor_interpreters.simulation.world.settling import Rounds
-from effactor_interpreters.simulation.world.unheard import Unheard
-from effactor_interpreters.simulation.world.wait_graph import cause_in
+from effactor_interpreters.simulation.world.findings import MutableMessages, Unheard
+from effactor_interpreters.simulation.world.free_calls import Randomness
+from effactor_interpreters.simulation.world.options import BusyMailbox, Options, Rounds, RunQueue
+from effactor_interpreters.simulation.world.wait_graph import Clients, cause_in
 
 if TYPE_CHECKING:
     import asyncio
@@ -92,11 +85,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
-    from effactor_interpreters.simulation.choices.script import Mode, RecordedFault
-    from effactor_interpreters.simulation.choices.tape import Tape
+    from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Key, Notice
-    from effactor_interpreters.simulation.events.ordering import Order
+    from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import Callback
@@ -686,7 +678,7 @@ class SimulatedWorld:
         """Count how long a step lasts: a program in an endless loop never ends it."""
         self._refuels += 1
         if self._refuels > self._max_refuels:
-            raise Livelock(self.steps, (path,), recursion.in_program(self.fiber))
+            raise Livelock(self.steps, (path,), guard.in_program(self.fiber))
         self.is_out_of_fuel = bool(self.wake_ups.ready)
 
     # ------------------------------------------------------------ steps

@@ -1,0 +1,521 @@
+"""Protocols for the methods of `self.context`: asks, races, streams and timers.
+
+The names follow the context of the library everything-is-an-actor.
+
+Programs use the timers in `effactor.programs._sending`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
+
+from typing_extensions import TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterable
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Message, Query
+    from effactor.actors._ref import ActorRef, ReplyIterator
+    from effactor.agents._events import StreamItem
+    from effactor.agents._task import Assignment, Task, TaskResult
+
+In = TypeVar("In")
+In2 = TypeVar("In2")
+M = TypeVar("M")
+M2 = TypeVar("M2")
+Out = TypeVar("Out")
+Out2 = TypeVar("Out2")
+R = TypeVar("R")
+R2 = TypeVar("R2")
+T = TypeVar("T")
+
+if TYPE_CHECKING:
+    AnAgent: TypeAlias = Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]]
+
+
+class Orchestration(Protocol):
+    """Methods of `self.context` that ask one or several actors.
+
+    A target is an actor class or factory, a ref, or a path. A class or factory starts an *ephemeral
+    child*. The child handles this one message, and stops before the call ends. A child that fails
+    does not restart; the call raises the exception of its handler.
+
+    Asks that are no longer needed are interrupted at once, and the call waits for their end. This
+    happens if another ask failed or was faster, if the handler is cancelled, or if this actor is
+    stopped with mode `"now"`. A timeout is in seconds and applies to each reply. For an ephemeral
+    child it includes `on_started`. None has the same meaning as for `ref.ask`.
+    """
+
+    # A message may declare a reply or not: the overloads overlap, and the first wins.
+    @overload
+    def ask(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: Query[M, R, Any],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, R]: ...
+    @overload
+    def ask(
+        self,
+        target: AnAgent[In, Out],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
+    @overload
+    def ask(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
+    @overload
+    def ask(
+        self,
+        target: str,
+        message: Message[R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, R]: ...
+    @overload
+    def ask(
+        self,
+        target: str,
+        message: object,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
+    def ask(
+        self,
+        target: Any,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]:
+        """Ask one actor.
+
+        Args:
+            target: An actor class or factory, a ref, or a path.
+            message: The message.
+            timeout: Seconds to wait for the reply.
+            name: The ephemeral child's name; None derives it from the class's name.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            A coroutine. It returns the reply. It raises the exception of the handler, `AskFailed`
+            if there is no reply, or `ActorNotFound` for an unknown path.
+
+        Raises:
+            ValueError: If *name* is given, but *target* does not start a child.
+        """
+        ...
+
+    @overload
+    def sequence(
+        self,
+        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[R]]: ...
+    @overload
+    def sequence(
+        self,
+        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
+    @overload
+    def sequence(
+        self,
+        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[TaskResult[Any]]]: ...
+    @overload
+    def sequence(
+        self,
+        asks: Iterable[tuple[Any, Any]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[Any]]: ...
+    def sequence(
+        self,
+        asks: Any,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[Any]]:
+        """Ask several actors concurrently. The first failure interrupts the other asks.
+
+        Args:
+            asks: Pairs of a target and a message.
+            concurrency: The maximum number of concurrent asks; None for no limit.
+            timeout: Seconds to wait for each reply.
+            options: Headers, priority and the like for each message, or None.
+
+        Returns:
+            A coroutine. It returns the replies in the order of the asks.
+
+        Raises:
+            TypeError: If *asks* does not consist of such pairs.
+        """
+        ...
+
+    @overload
+    def traverse(  # type: ignore[overload-overlap]
+        self,
+        inputs: Iterable[Query[M, R, Any]],
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[R]]: ...
+    @overload
+    def traverse(
+        self,
+        inputs: Iterable[Task[In] | In],
+        target: AnAgent[In, Out],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
+    @overload
+    def traverse(
+        self,
+        inputs: Iterable[M],
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[Any]]: ...
+    @overload
+    def traverse(
+        self,
+        inputs: Iterable[Message[R, Any]],
+        target: str,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[R]]: ...
+    @overload
+    def traverse(
+        self,
+        inputs: Iterable[object],
+        target: str,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[Any]]: ...
+    def traverse(
+        self,
+        inputs: Any,
+        target: Any,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, list[Any]]:
+        """Send several messages concurrently to one target.
+
+        If the target is a class or factory, each message gets its own child.
+
+        Args:
+            inputs: The messages.
+            target: As for `ask`.
+            concurrency: The maximum number of concurrent asks; None for no limit.
+            timeout: Seconds to wait for each reply.
+            options: Headers, priority and the like for each message, or None.
+
+        Returns:
+            A coroutine. It returns the replies in the order of the messages. The first failure
+            interrupts the other asks.
+
+        Raises:
+            TypeError: If *inputs* cannot be iterated, or *target* is not a valid target.
+        """
+        ...
+
+    @overload
+    def race(
+        self,
+        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, R]: ...
+    @overload
+    def race(
+        self,
+        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
+    @overload
+    def race(
+        self,
+        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, TaskResult[Any]]: ...
+    @overload
+    def race(
+        self,
+        asks: Iterable[tuple[Any, Any]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
+    def race(
+        self, asks: Any, *, timeout: float | None = None, options: SendOptions | None = None
+    ) -> Coroutine[Any, Any, Any]:
+        """Ask several actors concurrently and return the first reply.
+
+        The other asks are interrupted.
+
+        Args:
+            asks: Pairs of a target and a message.
+            timeout: Seconds to wait for each reply.
+            options: Headers, priority and the like for each message, or None.
+
+        Returns:
+            A coroutine. It returns the first reply. If all asks fail, it raises `BranchesFailed`
+            with all failures.
+
+        Raises:
+            TypeError: If *asks* does not consist of such pairs.
+            ValueError: If *asks* is empty.
+        """
+        ...
+
+    @overload
+    def zip(
+        self,
+        a: tuple[Callable[[], Actor[M]] | ActorRef[M], Query[M, R, Any]],
+        b: tuple[Callable[[], Actor[M2]] | ActorRef[M2], Query[M2, R2, Any]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
+    @overload
+    def zip(
+        self,
+        a: tuple[AnAgent[In, Out], Task[In]],
+        b: tuple[AnAgent[In2, Out2], Task[In2]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, tuple[TaskResult[Out], TaskResult[Out2]]]: ...
+    @overload
+    def zip(
+        self,
+        a: tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],
+        b: tuple[Callable[[], Actor[M2]] | ActorRef[M2] | str, Query[Any, R2, Any]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
+    @overload
+    def zip(
+        self,
+        a: tuple[Any, Any],
+        b: tuple[Any, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, tuple[Any, Any]]: ...
+    def zip(
+        self,
+        a: Any,
+        b: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+    ) -> Coroutine[Any, Any, Any]:
+        """Ask two actors concurrently. A failure interrupts the other ask.
+
+        Args:
+            a: A pair of a target and a message.
+            b: Another pair of a target and a message.
+            timeout: Seconds to wait for each reply.
+            options: Headers, priority and the like for each message, or None.
+
+        Returns:
+            A coroutine. It returns the pair of replies.
+
+        Raises:
+            TypeError: If *a* or *b* is not such a pair.
+        """
+        ...
+
+    @overload
+    def stream(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: Query[M, list[T], Any],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[T]: ...
+    @overload
+    def stream(
+        self,
+        target: AnAgent[In, Out],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[StreamItem[Out]]: ...
+    @overload
+    def stream(
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[Any]: ...
+    @overload
+    def stream(
+        self,
+        target: str,
+        message: Message[list[T], Any],
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[T]: ...
+    @overload
+    def stream(
+        self,
+        target: str,
+        message: object,
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[Any]: ...
+    def stream(
+        self,
+        target: Any,
+        message: Any,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,  # noqa: A002 - the field's word
+        options: SendOptions | None = None,
+    ) -> ReplyIterator[Any]:
+        """Ask one actor whose handler is an async generator, and iterate over its items.
+
+        An ephemeral child starts when the first item is requested. It has stopped after the last
+        item, after an error, and after `async with` or `aclose`. A `break` in the loop also stops
+        the child, but does not wait for its end.
+
+        Args:
+            target: An actor class or factory, a ref, or a path.
+            message: The message; a `Message[list[T]]` types the items as `T`.
+            timeout: Seconds to wait for the child's start, and for each item.
+            name: The ephemeral child's name; None derives it from the class's name.
+            credits: The maximum number of items that the handler produces in advance.
+            options: Headers, priority and the like, or None.
+
+        Returns:
+            An async iterator, like that of `ref.ask_stream`.
+
+        Raises:
+            ValueError: If *name* is given, but *target* does not start a child.
+            ActorNotFound: If no actor has the path.
+        """
+        ...
+
+
+class Cancellable(Protocol):
+    """A timer of `self.context`, which can be cancelled."""
+
+    def cancel(self) -> bool:
+        """Cancel the timer. It sends no more messages.
+
+        Returns:
+            True if the timer was active; else False. A message that is already in the mailbox stays
+            there.
+        """
+        ...
+
+
+class Scheduling(Protocol):
+    """Timers of an actor. They are cancelled when the actor restarts, stops or crashes."""
+
+    def schedule_once(self, delay: float, message: M, to: ActorRef[M] | None = None) -> Cancellable:
+        """Send a message after a delay.
+
+        Args:
+            delay: Seconds, at least 0. The simulator moves its clock instead of waiting.
+            message: The message. Its sender is this actor.
+            to: The receiver; None means this actor. If the receiver has stopped, the message is a
+                dead letter.
+
+        Returns:
+            The timer.
+
+        Raises:
+            ValueError: If *delay* is negative or not finite.
+            ActorStopped: If this actor has stopped.
+        """
+        ...
+
+    def every(self, interval: float, message: M, to: ActorRef[M] | None = None) -> Cancellable:
+        """Send a message periodically, first after one interval.
+
+        The rate is fixed: a late message does not delay the next ones. At most one message of the
+        timer waits in the mailbox. While it waits, further messages are skipped, so they do not
+        pile up in a slow actor's mailbox.
+
+        Args:
+            interval: Seconds, at least a microsecond.
+            message: The message. Its sender is this actor.
+            to: The receiver; None means this actor. If the receiver has stopped, the message is a
+                dead letter and the timer ends. For a ref that is only a path, the timer continues.
+
+        Returns:
+            The timer.
+
+        Raises:
+            ValueError: If *interval* is too short or not finite.
+            ActorStopped: If this actor has stopped.
+        """
+        ...

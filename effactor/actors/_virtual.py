@@ -1,0 +1,183 @@
+"""Virtual actors: their ids, and the stores that keep the ids of the active ones."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import Any, NamedTuple, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor._type_hints import module_of
+from effactor.actors._actor import Actor
+
+_ROOT = "/virtual/"
+
+
+class VirtualId(NamedTuple):
+    """The identity of a virtual actor: its class and its id.
+
+    Attributes:
+        kind: The class, with its module: `shop.carts.Cart`.
+        id: The id, as it was given.
+    """
+
+    kind: str
+    id: str
+
+    @classmethod
+    def of(cls, actor: type[Actor[Any]], id: str) -> VirtualId:  # noqa: A002 - the field's word
+        """Create the identity from a class and an id.
+
+        Args:
+            actor: The class.
+            id: The id, a non-empty string.
+
+        Returns:
+            Its name.
+
+        Raises:
+            ValueError: If *id* is empty.
+        """
+        return name_of("VirtualId.of", actor, id)
+
+    @classmethod
+    def at(cls, path: str) -> VirtualId:
+        """Read the name of a virtual actor from its path, such as `self.context.self_ref.path`.
+
+        Args:
+            path: The path within the system.
+
+        Returns:
+            Its name.
+
+        Raises:
+            ValueError: If it is not the path of a virtual actor.
+        """
+        kind, slash, name = path.removeprefix(_ROOT).partition("/")
+        if not (path.startswith(_ROOT) and kind and slash and name) or "/" in name:
+            raise ValueError(
+                f"VirtualId.at: path must look like /virtual/<class>/<id>, got {quoted(path)}"
+            )
+        return cls(kind, name.replace("%2F", "/").replace("%25", "%"))
+
+    @classmethod
+    def from_key(cls, key: str) -> VirtualId | None:
+        """Read a name from the key that a `RegistryStore` keeps.
+
+        Args:
+            key: The key.
+
+        Returns:
+            The name; None if the key is something else's.
+        """
+        kind, _, id_ = key.partition("/")
+        return cls(kind, id_) if kind and id_ else None
+
+    @property
+    def key(self) -> str:
+        """The text that a `RegistryStore` keeps: `shop.carts.Cart/c-17`."""
+        # No class has a slash in its name, so the first one ends it.
+        return f"{self.kind}/{self.id}"
+
+    @property
+    def path(self) -> str:
+        """The path within the system, such as `/virtual/shop.carts.Cart/c-17`.
+
+        A path's last segment has no slash: there, an id's `%` and `/` are `%25` and `%2F`.
+        """
+        return f"{_ROOT}{self.kind}/{self.id.replace('%', '%25').replace('/', '%2F')}"
+
+    @override
+    def __str__(self) -> str:
+        return self.key
+
+
+def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
+    """Check a class and an id, and make their name."""
+    if not _is_class(actor):
+        msg = (
+            f"{where}: cls must be an actor class that can be imported by its name, got "
+            f"{quoted(actor)}"
+        )
+        raise TypeError(msg + _written(actor))
+    if not isinstance(id_, str):
+        raise TypeError(f"{where}: id must be a string, got {quoted(id_)}; write str(...)")
+    if not id_:
+        raise ValueError(f"{where}: id must not be empty")
+    return VirtualId(f"{module_of(actor)}.{actor.__qualname__}", id_)
+
+
+def _is_class(given: object) -> bool:
+    return isinstance(given, type) and issubclass(given, Actor)
+
+
+def _written(given: object) -> str:
+    kind = type(given)
+    return f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
+
+
+class RegistryStore(ABC):
+    """Stores the keys of active virtual actors, for a `VirtualActorRegistry`.
+
+    You can implement your own store. The registry adds a key before its actor starts, and deletes
+    it after the actor has stopped. So a persistent store knows which actors were active when the
+    process crashed. The registry may call the store for several keys at the same time, but never
+    for the same key.
+    """
+
+    is_exclusive: bool = False
+    """Whether an actor must not start if `put` fails, because another process may have it."""
+
+    def serve(self, system: Any) -> None:  # noqa: B027 - few need it
+        """Store the system of the actors."""
+
+    @abstractmethod
+    async def put(self, key: str) -> None:
+        """Add a key. If the key exists, nothing changes.
+
+        Args:
+            key: The key.
+
+        Raises:
+            ActiveElsewhere: If the actor is active in another process.
+        """
+
+    @abstractmethod
+    async def delete(self, key: str) -> None:
+        """Delete a key. If the key does not exist, nothing changes.
+
+        Args:
+            key: The key.
+        """
+
+    @abstractmethod
+    async def list_all(self) -> list[str]:
+        """List the keys, in any order.
+
+        Returns:
+            The keys.
+        """
+
+
+@final
+class MemoryRegistryStore(RegistryStore):
+    """A store in memory, for registries in one process or simulation."""
+
+    def __init__(self) -> None:
+        self._keys: dict[str, None] = {}
+
+    @override
+    async def put(self, key: str) -> None:
+        """Add a key."""
+        self._keys[key] = None
+
+    @override
+    async def delete(self, key: str) -> None:
+        """Delete a key."""
+        self._keys.pop(key, None)
+
+    @override
+    async def list_all(self) -> list[str]:
+        """List the keys, the oldest first."""
+        return list(self._keys)

@@ -1,0 +1,300 @@
+"""`LoggingMiddleware` and `TimingMiddleware`: log and measure what an actor handles.
+
+Durations are counted in buckets whose bounds grow by a constant factor, as in HdrHistogram (Tene).
+So percentiles are exact to 5 %, and the memory is limited.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+from collections import OrderedDict
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.actors._middleware import Middleware
+from effactor.errors import AskFailed, MessageDropped, Unhandled
+from effactor.traces._record import brief
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+
+if TYPE_CHECKING:
+    from effactor.actors._middleware import MiddlewareContext, Next
+    from effactor.actors._ref import ActorRef
+
+
+@final
+class LoggingMiddleware(Middleware):
+    """Logs each message when it arrives, and again with its outcome and duration.
+
+    The log level depends on the outcome: *level* for replies and declared failures, WARNING for
+    dropped, unhandled and cancelled messages, ERROR for exceptions of a handler. The attribute
+    `effactor` of each log record is a dict with `actor`, `kind`, `sender`, `id` and
+    `correlation_id`. The second record also has `outcome` and `seconds`.
+
+    Args:
+        logger: A logger or its name.
+        level: The log level of replies, such as `logging.DEBUG` or `"DEBUG"`.
+
+    Raises:
+        TypeError: If *logger* is neither.
+        ValueError: If *level* is unknown.
+    """
+
+    def __init__(
+        self, logger: logging.Logger | str = "effactor.actor", *, level: int | str = logging.INFO
+    ) -> None:
+        """Refuse what is no logger or no level."""
+        self._logger: logging.Logger = _logger(logger)
+        self._level: int = _level(level)
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        """Log the message and its outcome."""
+        path = ctx.actor_ref.path
+        sender = None if ctx.sender is None else ctx.sender.path
+        facts: dict[str, Any] = {
+            "actor": path,
+            "kind": ctx.kind,
+            "sender": sender,
+            "id": ctx.id,
+            "correlation_id": ctx.correlation_id,
+        }
+        if self._logger.isEnabledFor(self._level):
+            by = "" if sender is None else f" from {sender}"
+            extra = {"effactor": facts}
+            text = "%s <- %s %s%s"
+            self._logger.log(self._level, text, path, ctx.kind, brief(message), by, extra=extra)
+        clock = asyncio.get_running_loop().time
+        begun = clock()
+        try:
+            reply = await next_fn(ctx, message)
+        except BaseException as error:
+            level, outcome, text = self._judge(message, error)
+            self._log(level, path, facts, outcome, text, clock() - begun)
+            raise
+        if ctx.stashed:
+            self._log(self._level, path, facts, "stashed", "stashed", clock() - begun)
+        else:
+            self._log(self._level, path, facts, "replied", brief(reply), clock() - begun)
+        return reply
+
+    def _judge(self, message: Any, error: BaseException) -> tuple[int, str, str]:
+        if isinstance(error, asyncio.CancelledError):
+            return logging.WARNING, "cancelled", "cancelled"
+        if isinstance(error, MessageDropped | Unhandled) and error.message is message:
+            outcome = "dropped" if isinstance(error, MessageDropped) else "unhandled"
+            return logging.WARNING, outcome, str(error)
+        if is_declared(message, error):
+            return self._level, "failed", f"failed with {quoted(error)}"
+        text = f"raised {quoted(error)}"
+        if isinstance(error, AskFailed):
+            text = f"raised {type(error).__name__}: {error}"
+        return logging.ERROR, "raised", text
+
+    def _log(
+        self, level: int, path: str, facts: dict[str, Any], outcome: str, text: str, seconds: float
+    ) -> None:
+        if self._logger.isEnabledFor(level):
+            extra = {"effactor": {**facts, "outcome": outcome, "seconds": seconds}}
+            self._logger.log(level, "%s -> %s in %.6f s", path, text, seconds, extra=extra)
+
+    @override
+    async def on_started(self, ref: ActorRef[Any]) -> None:
+        """Log that the actor starts."""
+        self._logger.log(self._level, "%s starts", ref.path)
+
+    @override
+    async def on_stopped(self, ref: ActorRef[Any]) -> None:
+        """Log that the actor stops."""
+        self._logger.log(self._level, "%s stops", ref.path)
+
+    @override
+    async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
+        """Log that the actor restarts."""
+        self._logger.warning("%s restarts after %s", ref.path, quoted(error))
+
+
+def _logger(given: Any) -> logging.Logger:
+    if isinstance(given, logging.Logger):
+        return given
+    if isinstance(given, str):
+        return logging.getLogger(given)
+    raise TypeError(
+        f"LoggingMiddleware: logger must be a logging.Logger or its name, got {quoted(given)}"
+    )
+
+
+def _level(given: Any) -> int:
+    known = logging.getLevelNamesMapping()
+    found = known.get(given.upper()) if isinstance(given, str) else given
+    # A boolean is no level; an unknown name is None.
+    if type(found) is not int:
+        names = ", ".join(known)
+        raise ValueError(
+            f"LoggingMiddleware: level must be a level of logging ({names}), got {quoted(given)}"
+        )
+    return found
+
+
+_GROWTH: Final = math.log(1.05)
+_LEAST: Final = 1e-9
+"""Durations below this many seconds are counted as 0."""
+
+
+@final
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Timing:
+    """Durations of one message type in one actor.
+
+    Attributes:
+        count: Number of handled messages, failed ones included.
+        failed: Number of messages whose handler raised an exception.
+        total: Sum of the durations, in seconds.
+        longest: The longest duration, in seconds.
+        buckets: Number of messages by duration. The key is the upper bound of a bucket, in seconds.
+    """
+
+    count: int
+    failed: int
+    total: float
+    longest: float
+    buckets: tuple[tuple[float, int], ...]
+
+    @property
+    def mean(self) -> float:
+        """Average duration, in seconds."""
+        return self.total / self.count
+
+    @property
+    def median(self) -> float:
+        """Median duration, in seconds, exact to 5 %."""
+        return self.percentile(50)
+
+    def percentile(self, percent: float) -> float:
+        """Return a percentile of the durations.
+
+        Args:
+            percent: The percentile, from 0 to 100.
+
+        Returns:
+            The duration in seconds, exact to 5 %, and never more than `longest`.
+
+        Raises:
+            ValueError: If *percent* is out of range.
+        """
+        if not 0 <= percent <= 100:  # noqa: PLR2004 - per cent
+            raise ValueError(f"percentile: percent must be from 0 to 100, got {quoted(percent)}")
+        wanted = percent / 100 * self.count
+        seen = 0
+        for bound, count in self.buckets:
+            seen += count
+            if seen >= wanted:
+                return min(bound, self.longest)
+        return self.longest
+
+
+class _Counts:
+    __slots__ = ("buckets", "count", "failed", "longest", "total")
+
+    def __init__(self) -> None:
+        self.count = 0
+        self.failed = 0
+        self.total = 0.0
+        self.longest = 0.0
+        self.buckets: dict[int, int] = {}
+
+    def add(self, seconds: float, *, failed: bool) -> None:
+        self.count += 1
+        self.failed += failed
+        self.total += seconds
+        self.longest = max(self.longest, seconds)
+        # Bucket 0 holds what takes no time, as most does in virtual time.
+        bucket = 0
+        if seconds > _LEAST:
+            bucket = max(1, math.ceil(math.log(seconds / _LEAST) / _GROWTH))
+        self.buckets[bucket] = self.buckets.get(bucket, 0) + 1
+
+    def value(self) -> Timing:
+        bounds = sorted(self.buckets.items())
+        return Timing(
+            count=self.count,
+            failed=self.failed,
+            total=self.total,
+            longest=self.longest,
+            buckets=tuple((_bound(bucket), count) for bucket, count in bounds),
+        )
+
+
+def _bound(bucket: int) -> float:
+    return _LEAST * math.exp(_GROWTH * bucket) if bucket else 0.0
+
+
+@final
+class TimingMiddleware(Middleware):
+    """Measures how long messages take, by actor and message type; see `snapshot`.
+
+    A duration includes the handler, everything for which it waits, and the middleware after this
+    one. The time in the mailbox is not included.
+
+    Args:
+        keep: Number of actors whose durations are kept, also after they have stopped. The actors
+            whose last message is the oldest are removed first.
+
+    Raises:
+        ValueError: If *keep* is not an integer of at least 1.
+    """
+
+    def __init__(self, keep: int = 1000) -> None:
+        if isinstance(keep, bool) or not isinstance(keep, int) or keep < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise ValueError(
+                f"TimingMiddleware: keep must be a whole number of at least 1, got {quoted(keep)}"
+            )
+        self._keep: int = keep
+        self._actors: OrderedDict[str, dict[type[Any], _Counts]] = OrderedDict()
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        """Measure the duration of the message."""
+        clock = asyncio.get_running_loop().time
+        begun = clock()
+        failed = True
+        try:
+            reply = await next_fn(ctx, message)
+            failed = False
+            return reply
+        finally:
+            if not ctx.stashed:
+                self._add(ctx.actor_ref.path, message, clock() - begun, failed=failed)
+
+    def _add(self, path: str, message: object, seconds: float, *, failed: bool) -> None:
+        kinds = self._actors.get(path)
+        if kinds is None:
+            kinds = self._actors[path] = {}
+            if len(self._actors) > self._keep:
+                self._actors.popitem(last=False)
+        else:
+            self._actors.move_to_end(path)
+        counts = kinds.get(type(message))
+        if counts is None:
+            counts = kinds[type(message)] = _Counts()
+        counts.add(seconds, failed=failed)
+
+    def snapshot(self) -> dict[str, dict[type[Any], Timing]]:
+        """Return the current data.
+
+        Returns:
+            A `Timing` by path of the actor and type of the message. Later messages do not change
+            it.
+        """
+        return {
+            path: {kind: counts.value() for kind, counts in kinds.items()}
+            for path, kinds in self._actors.items()
+        }
+
+    def reset(self) -> None:
+        """Delete all data."""
+        self._actors.clear()

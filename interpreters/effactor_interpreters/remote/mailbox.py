@@ -1,0 +1,344 @@
+"""`RedisMailbox`: a mailbox at a Redis server, as a topic with one partition and one group."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Any, Final, final, get_args
+
+from typing_extensions import override
+
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.actors._envelope import SendOptions
+from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow
+from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
+from effactor.topics._codecs import Codec
+from effactor.topics._topic import Subscription, topic
+from effactor_interpreters.brokers.redis.broker import RedisBroker
+from effactor_interpreters.brokers.redis.client import decode, encode
+from effactor_interpreters.remote.actors import MOST_UNSENT, RemoteActors
+from effactor_interpreters.remote.encoding import codec_of, write_options
+from effactor_interpreters.remote.outbox import Outbox
+from effactor_interpreters.remote.pending import Request
+from effactor_interpreters.runtime.asking.inline import run_inline
+from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.messages.replies import handler_failed
+from effactor_interpreters.runtime.topics.group_consumer import QUICK, GroupConsumer
+
+if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Callable, Iterator
+
+    from effactor.actors._mailboxes import Queued
+    from effactor.topics._broker import Batch
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+
+
+@final
+class MailboxConsumer(GroupConsumer):
+    """A member of the mailbox's group. It keeps the lease as long as a handler runs."""
+
+    def __init__(
+        self,
+        subscriptions: Subscriptions,
+        subscription: Subscription[Any],
+        cell: Cell,
+        broker: RedisBroker,
+        take_ask: Callable[[str], Request | None],
+    ) -> None:
+        """Join the group; *take_ask* returns the ask of a number if it was sent to this actor."""
+        super().__init__(subscriptions, subscription, cell, broker)
+        self._hosted = RemoteActors.of(broker).hosted
+        self._take_ask = take_ask
+
+    @override
+    async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
+        cell, system = self._cell, self._cell.system
+        about = decode(str(batch.messages[number][1]))
+        streams = "ask_stream" in about
+        ask, sent = about.pop("ask_stream" if streams else "ask", ""), about.pop("sent", None)
+        request = self._take_ask(ask)
+        if request is not None and request.envelope is not None:
+            envelope, reply = request.envelope, request.reply
+        else:
+            reply = None
+            if ask:
+                reply = self._hosted.reply_to(ask)
+                reply.message = message
+                if streams:
+                    reason = "ask_stream works only with the actor that takes the messages"
+                    reply.set_exception(MessageDropped(cell.full_path, message, reason))
+                    return
+            kind: Any = "ask" if ask else "tell"
+            envelope = MessageEnvelope(cell, message, kind, None, SendOptions(**about), None)
+            if sent is not None:
+                envelope.sent -= system.world.now().timestamp() - sent
+        envelope.come_as(batch.id_of(number), batch.lease)
+        outcome = _Outcome(envelope, reply, is_local=request is not None)
+        system.world.deliver(cell, item_of(envelope, outcome))
+        run_inline(cell)
+        if not outcome.done():
+            await self._keep_lease(outcome.ended, batch, number)
+        if envelope.reply is not None and not (outcome.done() or envelope.is_handled):
+            # The actor is still starting, say, and another one may have the message by now.
+            outcome.give_back(MessageDropped(cell.full_path, message, "its lease has ended"))
+        await outcome.ended
+
+    async def _keep_lease(self, ended: Future[None], batch: Batch, number: int) -> None:
+        """Renew the lease until the message has ended, or the lease is lost."""
+        pause = self._subscription.lease / 4
+        # Soon if messages before this one are not acknowledged yet: they take up room.
+        await asyncio.wait([ended], timeout=QUICK if number else pause)
+        while not ended.done() and self._member.acknowledge(batch, number):
+            await asyncio.wait([ended], timeout=pause)
+
+
+@final
+class _Outcome:
+    """The reply object of a message from the server. It tells both the sender and the consumer.
+
+    Attributes:
+        ended: Done when the message can be acknowledged; fails if it has to be delivered again.
+    """
+
+    def __init__(self, envelope: MessageEnvelope, reply: Any, *, is_local: bool) -> None:
+        """Begin; *reply* is None for a tell, and *is_local* whether this actor was asked."""
+        self._is_local = is_local
+        self.ended: Future[None] = envelope.cell.system.loop.create_future()
+        self._cell, self._message, self._reply = envelope.cell, envelope.message, reply
+
+    def done(self) -> bool:
+        """Tell whether it is settled. A sender that stops waiting does not settle it."""
+        return self.ended.done()
+
+    def add_done_callback(self, function: Callable[[Any], object]) -> None:
+        """Call *function* when it is settled."""
+        self.ended.add_done_callback(function)
+
+    @property
+    def _is_awaited(self) -> bool:
+        return self._reply is not None and not self._reply.done()
+
+    def set_result(self, value: Any) -> None:
+        """Settle with the reply of the handler."""
+        if self._is_awaited:
+            self._reply.set_result(value)
+        self.ended.set_result(None)
+
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what the handler raised. A tell is tried again, and an ask is not."""
+        if self._reply is None:
+            self.ended.set_exception(error)
+            return
+        is_heard = self._is_local and self._is_awaited
+        if not is_heard and not is_declared(self._message, error):
+            text = "%s: handling the ask %s failed: %s"
+            cell = self._cell
+            cell.system.log.warning(text, cell.full_path, quoted(self._message), quoted(error))
+        if self._is_awaited:
+            handler_failed(self._reply, error)
+        self.ended.set_result(None)
+
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with the reason why no handler has finished the message."""
+        if self.done():
+            return
+        if isinstance(error, MessageDropped | Unhandled | AskCancelled):
+            refuse(self._cell, self._message, self._reply, Refusal(error))
+            self.ended.set_result(None)
+        else:
+            self.give_back(error)
+
+    def give_back(self, error: BaseException) -> None:
+        """Let the message be delivered again. Only a sender that asked this actor gets an error."""
+        if self._is_local and self._is_awaited:
+            self._reply.set_exception(AskLost(self._cell.full_path, self._message))
+        self.ended.set_exception(error)
+
+
+@final
+class RedisInbox(Inbox):
+    """The inbox of one actor with a `RedisMailbox`.
+
+    The key of a stored message is the JSON of its options, and of the number of its ask. An ask
+    that another actor takes gets its reply like an ask to another process.
+    """
+
+    is_elsewhere = True
+
+    def __init__(self, mailbox: RedisMailbox) -> None:
+        self._mailbox = mailbox
+        self._items: deque[Any] = deque()
+        self._asks: dict[str, Request] = {}  # that this actor has not taken, by number
+        # For each stored ask, an upper bound of its position in the stream at the server.
+        self._places: dict[str, float] = {}
+
+    @override
+    def serve(self, actor: Cell) -> None:
+        mailbox, topics = self._mailbox, actor.system.topics
+        place = mailbox.broker.session.place
+        broker: Any = topics.broker
+        if not isinstance(broker, RedisBroker) or broker.session.place != place:
+            broker = topics.others.setdefault(place, mailbox.broker)
+        self._broker: RedisBroker = broker
+        self._pending = RemoteActors.of(self._broker).pending
+        rules: Any = mailbox.subscription
+        codec = codec_of(actor.behavior.message_types, mailbox.codec)
+        self._topic = topic(rules.topics.name, object, codec=codec)
+        self._outbox = Outbox(mailbox, broker, self._topic)
+        self._broker.session.beats.append(self._check)
+        subscription = Subscription(
+            self._topic, group=rules.group, tries=rules.tries, lease=rules.lease
+        )
+        consumer = partial(MailboxConsumer, broker=broker, take_ask=self._take_ask)
+        topics.subscribe(subscription, actor, consumer)
+
+    @override
+    async def connect(self) -> None:
+        await self._broker.start()
+
+    @override
+    def put(self, item: Any) -> Future[None] | Full | None:
+        envelope: MessageEnvelope = item
+        if envelope.is_from_server:
+            self._items.append(envelope)
+            return None
+        if len(self._outbox.unsent) >= MOST_UNSENT:
+            return Full.REJECT
+        about = write_options(envelope.options, self._topic.codec)
+        if "time_to_live" in about:
+            about["sent"] = envelope.sent_at.timestamp()
+        if envelope.reply is None:
+            return self._outbox.put(envelope, encode(about).decode())
+        request = Request(self._pending.number(), envelope.cell.full_path, envelope, envelope.reply)
+        about["ask" if envelope.stream is None else "ask_stream"] = request.number
+        stored = self._outbox.put(envelope, encode(about).decode())
+        self._asks[request.number] = self._pending.requests[request.number] = request
+        stored.add_done_callback(partial(self._stored, request))
+        return stored
+
+    def _stored(self, request: Request, stored: Future[None]) -> None:
+        if stored.exception() is not None or request.number not in self._asks:
+            return
+        if self._outbox.is_closed:
+            self._pending.lose(request)
+        else:
+            self._places[request.number] = inf
+
+    def _take_ask(self, number: str) -> Request | None:
+        """Return an ask to this actor whose sender still waits; None if there is none."""
+        self._places.pop(number, None)
+        request = self._asks.pop(number, None)
+        if request is None:
+            return None
+        self._pending.requests.pop(number, None)
+        return None if request.reply.done() else request
+
+    def _check(self) -> None:
+        """End the asks that are no longer at the server, and have got no reply."""
+        for number, request in list(self._asks.items()):
+            if request.reply.done():
+                self._take_ask(number)
+        if self._places:
+            session = self._broker.session
+            log = f"{session.prefix}topic:{self._topic.name}"
+            oldest = "XRANGE", f"{log}:0", "-", "+", "COUNT", 1
+            session.send(("HGET", log, 0), oldest, read=partial(self._checked, list(self._places)))
+
+    def _checked(self, numbers: list[str], results: list[Any]) -> None:
+        count, oldest = results
+        first = int(oldest[0][0].partition(b"-")[0]) if oldest else inf
+        places = {n: min(self._places[n], int(count or 0)) for n in numbers if n in self._places}
+        self._places |= places
+        self._pending.lose_soon(self._asks[n] for n, place in places.items() if place < first)
+
+    @override
+    def take(self) -> Queued | None:
+        return self._items.popleft() if self._items else None
+
+    @override
+    def close(self) -> Iterator[Any]:
+        """Return the message that the actor has not begun. Messages at the server stay there."""
+        self._broker.session.beats.remove(self._check)
+        self._outbox.close()
+        for number in self._places:  # the next actor handles them
+            self._pending.lose(self._asks[number])
+        return super().close()
+
+    @override
+    def __len__(self) -> int:
+        return len(self._items)
+
+
+@final
+class RedisMailbox(Mailbox):
+    """A mailbox that is stored in Redis: `RedisMailbox(pool, "inbox:worker")`.
+
+    The actor handles the messages in order, one after another. A message stays in Redis until it
+    has been handled. If the process crashes, the next actor with this mailbox receives the message
+    again, with the same id. `SkipRepeats` drops it if it was already handled. Only one actor in all
+    processes takes messages from the mailbox. Other actors with the same mailbox wait until this
+    actor has stopped or its process is dead.
+
+    A message is stored when `await ref.tell(...)` has returned. If the actor or its process is
+    gone, the message is a dead letter instead. `tell_nowait` does not wait for the server: if the
+    server refuses the message, it becomes a dead letter. If 10,000 messages of this process are not
+    stored yet, the next one raises `MailboxFull`, with every `overflow`.
+
+    A stored message is handled even if its sender has stopped waiting. The actor cannot stash
+    messages, or be a virtual actor.
+
+    Args:
+        pool: A `redis.asyncio.ConnectionPool`, the URL of the server, or a `RedisBroker`.
+        name: Name of the mailbox, the same in all processes: up to 249 letters, digits, or any of
+            `. _ - : =`.
+        maxlen: Number of messages that the server stores, including those that the actor has
+            fetched and not yet handled; None for no limit.
+        overflow: The rule for a message that finds the mailbox full, see `MemoryMailbox`.
+        tries: Number of attempts to handle a message. Then it becomes a dead letter.
+        lease: Seconds for which a message stays with this actor if its process does not respond.
+            The lease is renewed while the handler runs.
+        codec: Encodes messages whose types the actor's handlers do not declare.
+    """
+
+    def __init__(
+        self,
+        pool: Any,
+        name: str,
+        maxlen: int | None = None,
+        *,
+        overflow: Overflow = "block",
+        tries: int = 5,
+        lease: float = 60.0,
+        codec: Codec | None = None,
+    ) -> None:
+        """Check the arguments."""
+        if maxlen is not None:
+            count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
+        if overflow not in get_args(Overflow):
+            known = ", ".join(get_args(Overflow))
+            raise ValueError(
+                f"RedisMailbox: overflow must be one of {known}, got {quoted(overflow)}"
+            )
+        self.capacity = maxlen
+        self.overflow: Final = overflow
+        self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)
+        self.codec: Final = codec or Codec()
+        plain = topic(name, object, codec=self.codec)
+        self.subscription: Final = Subscription(plain, group="mailbox", tries=tries, lease=lease)
+
+    @override
+    def open(self) -> Inbox:
+        """Make the inbox of one actor."""
+        return RedisInbox(self)
+
+    @override
+    def __repr__(self) -> str:
+        name = self.subscription.describe().partition(" ")[0]
+        return f"RedisMailbox({self.broker.session.address!r}, {name!r}, maxlen={self.capacity})"

@@ -1,0 +1,260 @@
+"""What a simulated run records: its choices, and the operations of its programs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor import programs as ops
+from effactor.programs._sending import (
+    Become,
+    CancelTimer,
+    ScheduleOnce,
+    Stash,
+    Unbecome,
+    UnstashAll,
+)
+from effactor_interpreters.fibers.coordination import COORDINATION
+from effactor_interpreters.fibers.signals import SUSPENDED, AtOnce
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.context.ephemeral_ask import StartChild
+from effactor_interpreters.runtime.scheduling.states import STASHED
+from effactor_interpreters.runtime.system.operations import OPERATIONS
+from effactor_interpreters.simulation.choices.token import fingerprint
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.traces._record import Kind
+    from effactor_interpreters.simulation.choices.script import Retracing, Script
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+class RecordedChoices:
+    """The choices of one run, and their differences to the default.
+
+    Attributes:
+        repeats: Whether the run repeats a script, so that no other faults were possible.
+        misaligned: Number of deviations and faults that it could not repeat.
+    """
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self._world = world
+        self.repeats: bool = False
+        self.misaligned: int = 0
+
+    @property
+    def choices(self) -> tuple[int, ...]:
+        """The index taken at each choice."""
+        return tuple(self._world.tape.choices)
+
+    @property
+    def widths(self) -> list[int]:
+        """The number of options at each choice."""
+        return self._world.tape.widths
+
+    @property
+    def events(self) -> int:
+        """Number of events that were possible in the run, whether they happened or not."""
+        return self._world.events
+
+    @property
+    def drew(self) -> bool:
+        """Whether programs, handlers or faults drew random numbers from the run's seed."""
+        injector = self._world.injector
+        return self._world.chance.was_drawn or (injector is not None and injector.drew)
+
+    @property
+    def script(self) -> Script:
+        """Return what the run did against the default, deviations and faults."""
+        return self._world.options.script
+
+    @property
+    def tape_deviations(self) -> dict[int, int]:
+        """The choices that were not the default, as index taken by position."""
+        return self._world.tape.deviations()
+
+    @property
+    def deviating_steps(self) -> tuple[int, ...]:
+        """The numbers of the events chosen against the default."""
+        return tuple(step for step, _, _ in self._world.options.deviations)
+
+    @property
+    def fault_steps(self) -> tuple[int, ...]:
+        """The numbers of the records of the faults that were not planned."""
+        return tuple(step for step, _ in self._world.faults_in_words)
+
+    @property
+    def program(self) -> int:
+        """Fingerprint of the program, as far as its deviations and faults depend on it."""
+        world = self._world
+        marks = [record for record, _, _ in world.options.deviations[-1:]]
+        faults = self.script.faults
+        if faults:
+            noted = enumerate(world.records, 1)
+            marks += [number for number, record in noted if record[0] in {"crash", "fault"}][-1:]
+        decided = world.records[: max(marks) - 1] if marks else []
+        counted = {f.target for f in faults if f.place in {"before effect", "after effect"}}
+        return fingerprint(decided, counted)
+
+    def repeated(self, chooser: Retracing) -> None:
+        """Mark the run as one that repeats a script, and count what it could not repeat."""
+        self.repeats = True
+        injector = self._world.injector
+        self.misaligned = len(chooser.left) + chooser.forced + chooser.lost
+        if injector is not None:
+            self.misaligned += len(injector.end())
+
+
+# Kind, target and subject, from the operation and its result. Asks, tells and stops
+# are events, recorded when they arrive; a spawn is recorded once its path is known.
+_EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]]] = {
+    ops.Join: ("join", lambda o, _, _own: (o.ref.path, None)),
+    ops.Watch: ("watch", lambda o, _, _own: (o.ref.path, None)),
+    ops.Unwatch: ("unwatch", lambda o, _, _own: (o.ref.path, None)),
+    ops.Lookup: ("lookup", lambda o, _, own: (own, o.path)),
+    ops.Sleep: ("sleep", lambda o, _, own: (own, o.seconds)),
+    ops.Now: ("now", lambda _, answer, own: (own, answer)),
+    ops.Random: ("random", lambda _, answer, own: (own, answer)),
+    ops.Uuid: ("uuid", lambda _, answer, own: (own, answer)),
+    ops.Log: ("log", lambda o, _, own: (own, o)),
+    ops.Call: ("call", lambda o, _, own: (own, o)),
+    Become: ("become", lambda o, _, own: (own, o)),
+    Unbecome: ("unbecome", lambda _, __, own: (own, None)),
+    UnstashAll: ("unstash", lambda _, answer, own: (own, answer)),
+    ScheduleOnce: ("schedule", lambda o, _, _own: (o.ref.path, o)),
+    CancelTimer: ("cancel", lambda o, _, own: (own, o)),
+}
+
+# Operations with an effect: before or after each of them an actor may crash.
+_RISKY: frozenset[type[Any]] = frozenset(
+    (
+        *_EFFECTS,
+        *COORDINATION,
+        *(ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn),
+        *(StartChild, Stash),
+    )
+)
+
+# Noted before they are performed: what they lead to comes after them.
+_NOTED_FIRST: frozenset[Kind] = frozenset(
+    (
+        *("join", "watch", "unwatch", "sleep", "log", "call", "lookup"),
+        *("schedule", "cancel"),
+    )
+)
+
+_ABOUT_LIVES: frozenset[Kind] = frozenset(("join", "watch", "unwatch"))
+
+
+def _recorded(cls: type[Any], kind: Kind, shape: Callable[[Any, Any, str], tuple[str, Any]]) -> Any:
+    """Make the function that performs an operation and notes it."""
+    perform = OPERATIONS[cls]
+
+    def perform_and_note(operation: Any, fiber: Any) -> Any:
+        own = fiber.owner.ref.path
+        answer = perform(operation, fiber)
+        fiber.owner.system.world.note(kind, own, *shape(operation, answer, own))
+        return answer
+
+    def note_and_perform(operation: Any, fiber: Any) -> Any:
+        world = fiber.owner.system.world
+        own = fiber.owner.ref.path
+        if kind in _ABOUT_LIVES and world.footprints is not None:
+            # An actor's end frees its name. A ref knows its actor: no look-up notes this read.
+            world.footprints.read(("name", operation.ref.path))
+        world.note(kind, own, *shape(operation, None, own))
+        return perform(operation, fiber)
+
+    return note_and_perform if kind in _NOTED_FIRST else perform_and_note
+
+
+def _coordinate(operation: Any, fiber: Any) -> Any:
+    world = fiber.owner.system.world
+    own = fiber.owner.ref.path
+    world.note("coordinate", own, own, operation)
+    answer = OPERATIONS[type(operation)](operation, fiber)
+    if world.footprints is not None:
+        touched = ("coordination", _coordinated(operation))
+        world.footprints.write(touched)
+        if answer is SUSPENDED:
+            world.footprints.joined_line(fiber, touched)
+    return answer
+
+
+def _spawned(
+    operation: ops.Spawn[Any] | ops.AskEphemeral[Any, Any] | StartChild, fiber: Any
+) -> Any:
+    system = fiber.owner.system
+    answer = OPERATIONS[type(operation)](operation, fiber)
+    # The new actor is the latest of the system, also while it is still starting.
+    path = next(reversed(system.cells))
+    system.world.note("spawn", fiber.owner.ref.path, path, operation.actor)
+    return answer
+
+
+def _stashed(operation: Stash, fiber: Any) -> None:
+    message = getattr(fiber.owner, "handling", None)
+    OPERATIONS[Stash](operation, fiber)
+    if message is not STASHED:
+        path = fiber.owner.ref.path
+        fiber.owner.system.world.note("stash", path, path, message)
+
+
+class _CrashedWait:
+    """The wait of a program whose actor has crashed: it never ends."""
+
+    def withdraw(self) -> bool:
+        return False
+
+    def describe(self) -> str:
+        return "nothing, because it has crashed"
+
+
+def _risky(perform: Any, world: SimulatedWorld) -> Any:
+    """Crash an actor before or after an effect of its program, if that fault happens now."""
+
+    def performed(operation: Any, fiber: Any) -> Any:
+        cell = fiber.owner
+        if not isinstance(cell, Cell) or world.injector is None:
+            return perform(operation, fiber)
+        strikes = world.injector.effect(cell)
+        if strikes("before effect"):
+            return fiber.wait(_CrashedWait())
+        answer = perform(operation, fiber)
+        if strikes("after effect"):
+            return answer if answer is SUSPENDED else fiber.wait(_CrashedWait())
+        return answer
+
+    return performed
+
+
+_RECORDED: Final[dict[type[Any], Any]] = {
+    **OPERATIONS,
+    **{cls: _recorded(cls, *effect) for cls, effect in _EFFECTS.items()},
+    **dict.fromkeys(COORDINATION, _coordinate),
+    ops.Spawn: _spawned,
+    ops.AskEphemeral: _spawned,
+    StartChild: _spawned,
+    Stash: _stashed,
+}
+del _RECORDED[AtOnce]  # it does without fibers, by which events are identified here
+
+
+def operations_of(world: SimulatedWorld) -> dict[type[Any], Any]:
+    """Return the functions of a simulated world's systems by operation.
+
+    Args:
+        world: The world; it knows already which faults may happen.
+    """
+    if not world.crashes_within_steps:
+        return _RECORDED  # the same for all: a run need not make them anew
+    return _RECORDED | {cls: _risky(_RECORDED[cls], world) for cls in _RISKY & _RECORDED.keys()}
+
+
+def _coordinated(operation: Any) -> str:
+    """Name the queue, semaphore or the like of an operation: equal in all runs, if not unique."""
+    for name in ("deferred", "queue", "semaphore", "state"):
+        found = getattr(operation, name, None)
+        if found is not None:
+            return f"{name} {found.describe()}"
+    return ""

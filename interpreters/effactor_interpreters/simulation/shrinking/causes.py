@@ -1,0 +1,285 @@
+"""What a failure depends on: its causal slice, and the nearest run that passes.
+
+The failing schedule runs once more while its footprints are recorded. What the failure is
+about (an actor that a property or the scenario looked at, a run that ended) was last
+changed by some step. That step depends on its cause, and on the latest step of each actor, run
+or coordination value that it touched; and so on, back to the beginning (Lamport, "Time,
+clocks, and the ordering of events in a distributed system", 1978).
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from time import perf_counter
+from typing import TYPE_CHECKING, Any, Final
+
+from typing_extensions import override
+
+from effactor._quoting import one_line
+from effactor.errors import Deadlock, Livelock, Violation
+from effactor.programs._program import Program
+from effactor.traces._canonical import canonical
+from effactor.traces._record import brief
+from effactor_interpreters.simulation.choices.script import Following
+from effactor_interpreters.simulation.events.events import SCENARIO, Beginning, short
+from effactor_interpreters.simulation.footprints.footprint import process
+from effactor_interpreters.simulation.footprints.recorder import Footprints
+from effactor_interpreters.simulation.reports.explain import first
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from effactor.traces._record import TraceRecord
+    from effactor.traces._trace import Trace
+    from effactor_interpreters.simulation.choices.script import Chooser, Script
+    from effactor_interpreters.simulation.events.events import Event
+    from effactor_interpreters.simulation.footprints.footprint import Object
+    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+_SHARED: Final = frozenset(("process", "coordination", "inbox"))
+
+
+class _Watching(Footprints):
+    """Footprints that know which records belong to which step, and what was looked at.
+
+    Attributes:
+        starts: Index of the first record of each step that is an event.
+        looked_at: Actors that were looked at since the latest step began.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.starts: dict[int, int] = {}
+        self.looked_at: list[str] = []
+        self._records: Sequence[Any] = ()
+
+    @override
+    def attach(self, world: SimulatedWorld) -> None:
+        super().attach(world)
+        self._records = world.records
+
+    @override
+    def begin(self, event: Event, options: Sequence[Event]) -> None:
+        start = len(self._records)
+        self.looked_at.clear()
+        super().begin(event, options)
+        self.starts[len(self.steps) - 1] = start
+        if isinstance(event, Beginning) or event.source == SCENARIO:
+            # The scenario acts in its own order: all steps before would count as causes.
+            self.steps[-1].cause = -1
+
+
+class _Following(Following):
+    """Follows a tape, and has footprints recorded."""
+
+    sees_all = True
+
+    def __init__(self, deviations: dict[int, int]) -> None:
+        super().__init__(deviations, strict=False)
+        self.footprints: _Watching = _Watching()
+
+
+def relevant(
+    failing: Run[Any], scenario: Any, rerun: Callable[[Any, Chooser], Run[Any]]
+) -> tuple[int, ...]:
+    """Find the records that a failure depends on.
+
+    Returns:
+        Their numbers; those of all records if the failure does not come again, or has no
+        end that could depend on anything.
+    """
+    chooser = _Following(failing.recorded.tape_deviations)
+    watching = chooser.footprints
+
+    def watched(sim: Any) -> Any:
+        look = sim.actor
+
+        def actor(ref: Any) -> Any:
+            watching.looked_at.append(ref.path)
+            return look(ref)
+
+        sim.actor = actor
+        return scenario(sim)
+
+    again = rerun(scenario if isinstance(scenario, Program) else watched, chooser)
+    everything = tuple(record.step for record in failing.trace)
+    steps = watching.steps
+    if (
+        len(again.trace) != len(everything)
+        or not watching.starts
+        or isinstance(failing.error, Livelock)
+    ):
+        return everything
+    latest = _latest_before(watching)
+    found: set[int] = set()
+    todo = set(_roots(failing, watching))
+    todo |= {_step_of(watching, number - 1) for number in failing.recorded.deviating_steps}
+    for record in failing.trace:
+        if record.kind in {"crash", "fault"}:
+            todo.update(_before_fault(record, watching))
+        elif record.kind == "failure" and record.subject is failing.error:
+            todo.add(_step_of(watching, record.step - 1))  # the step that brought it the error
+    while todo:
+        index = todo.pop()
+        if index < 0 or index in found or not steps[index].is_chosen:
+            continue  # what the scenario itself does is not of interest
+        found.add(index)
+        todo.add(steps[index].cause)
+        todo.update(latest[index])
+    begins = sorted(watching.starts.values())
+    ends = dict(zip(begins, [*begins[1:], len(everything)], strict=True))
+    kept = set(range(begins[0]))
+    for index in found:
+        start = watching.starts[index]
+        kept.update(range(start, ends[start]))
+    return tuple(number for number in everything if number - 1 in kept)
+
+
+def _roots(failing: Run[Any], watching: _Watching) -> Iterable[int]:
+    """List the steps that the failure itself is about."""
+    steps = watching.steps
+    about: set[Object] = {process(path) for path in watching.looked_at}
+    if isinstance(failing.error, Deadlock):
+        who = [sentence.split(" waits for ")[0] for sentence in failing.error.waiting]
+        paths = {
+            each[1] for step in steps for each in step.footprint.writes if each[0] == "process"
+        }
+        about |= {process(path) for path in paths if any(name.endswith(path) for name in who)}
+    error = failing.error
+    if isinstance(error, Violation) and error.kind == "always":
+        return [max(watching.starts)]  # it was true until then
+    last: list[int] = []
+    if not about:
+        # The scenario knows nothing but the results of the runs that have ended.
+        last.append(max(watching.starts))
+        about = {each for step in steps if not step.is_chosen for each in step.obstacles}
+    chosen = [(i, step.footprint.writes) for i, step in enumerate(steps) if step.is_chosen]
+    return [*last, *(max((i for i, w in chosen if each in w), default=-1) for each in about)]
+
+
+def _before_fault(fault: TraceRecord, watching: _Watching) -> Iterable[int]:
+    """List the latest steps, before a fault, of the actors that it hit."""
+    steps = watching.steps
+    at = _step_of(watching, fault.step - 1)
+    for path in {fault.source, fault.target}:
+        # A fault comes between two steps, and what it touches is noted with the first of them.
+        earlier = (i for i in range(at, -1, -1) if process(path) in steps[i].footprint.writes)
+        yield next((i for i in earlier if i < at or steps[i].target == path), -1)
+
+
+def _step_of(watching: _Watching, record: int) -> int:
+    return max((i for i, start in watching.starts.items() if start <= record), default=-1)
+
+
+def _latest_before(watching: _Watching) -> list[list[int]]:
+    """List for each step the latest earlier ones that changed what it touches."""
+    last: dict[Object, int] = {}
+    found: list[list[int]] = []
+    for index, step in enumerate(watching.steps):
+        footprint = step.footprint
+        touched = [o for o in footprint.reads | footprint.writes if o[0] in _SHARED]
+        found.append([last[each] for each in touched if each in last and each != process(SCENARIO)])
+        for each in footprint.writes:
+            last[each] = index
+    return found
+
+
+_RERUNS: Final = 40
+_WIDTH: Final = 200  # of a line, in characters
+
+
+def contrast(
+    failing: Run[Any],
+    rerun: Callable[[dict[int, int], Script], Run[Any]],
+    *,
+    deadline: float | None = None,
+) -> tuple[tuple[str, ...], str]:
+    """Say in words what would have to be different for the run to pass.
+
+    Args:
+        rerun: Runs the scenario with given deviations, index by position; and with the faults of a
+            script, if the failing run repeats one.
+
+    Returns:
+        Lines on the nearest passing run, and its token: it has one deviation or fault less; or one
+        more, if the failing run has none. Both empty if no such run passes, and for a livelock:
+        each of its neighbours may be as long.
+    """
+    if isinstance(failing.error, Livelock):
+        return (), ""
+    for number, (deviations, script) in enumerate(_neighbours(failing)):
+        if number >= _RERUNS or (deadline is not None and perf_counter() >= deadline):
+            break
+        run = rerun(deviations, script)
+        if run.error is None:
+            return tuple(_told(failing, run)), run.token
+    return (), ""
+
+
+def _neighbours(failing: Run[Any]) -> Iterator[tuple[dict[int, int], Script]]:
+    taken, script = failing.recorded.tape_deviations, failing.recorded.script.without_plan()
+    # Faults that no script repeats are deviations of the tape.
+    faults = script.faults if failing.recorded.repeats else ()
+    for fault in reversed(faults):
+        yield taken, replace(script, faults=tuple(each for each in faults if each is not fault))
+    if not taken and not faults:
+        for position, width in reversed(list(enumerate(failing.recorded.widths))):
+            for index in range(1, width):
+                yield {position: index}, script
+    for position in sorted(taken, reverse=True):
+        yield {p: index for p, index in taken.items() if p != position}, script
+
+
+def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
+    gone = Counter(_went_wrong(failing)) - Counter(_went_wrong(passing))
+    if gone:
+        yield f"without {' and '.join(gone)}"
+    pairs = zip(failing.trace, passing.trace, strict=False)
+    here, there = next((pair for pair in pairs if not _same(*pair)), (None, None))
+    if here is None or there is None:
+        return
+    if here.kind not in {"crash", "fault"}:
+        yield one_line(f"if {first(there, here)}", _WIDTH)
+    outcome = _first_outcome(failing.trace, passing.trace)
+    if outcome is not None:
+        yield outcome
+
+
+def _went_wrong(run: Run[Any]) -> Iterator[str]:
+    for fault in run.recorded.script.faults:
+        yield f"the {fault.kind} fault at {short(fault.target)}"
+    for record in run.trace:
+        # What fails the run may have restarted an actor as well: that is no cause.
+        if record.kind == "restart" and record.subject is not run.error:
+            yield f"the restart of {short(record.target)}"
+
+
+def _same(one: TraceRecord, other: TraceRecord) -> bool:
+    return (one.kind, one.source, one.target, canonical(one.subject)) == (
+        *(other.kind, other.source, other.target, canonical(other.subject)),
+    )
+
+
+def _first_outcome(failing: Trace, passing: Trace) -> str | None:
+    """Say which reply is the first that differs, of those that both runs have."""
+    there = dict(_outcomes(passing))
+    for key, record in _outcomes(failing):
+        other = there.get(key)
+        if other is not None and canonical(other.subject) != canonical(record.subject):
+            return (
+                f"then {short(record.source)} replies {brief(other.subject)} to "
+                f"{short(record.target)}, not {brief(record.subject)}"
+            )
+    return None
+
+
+def _outcomes(trace: Trace) -> Iterator[tuple[tuple[str, str, int], TraceRecord]]:
+    count: Counter[tuple[str, str]] = Counter()
+    for record in trace:
+        if record.kind in {"reply", "failure"} and record.source != record.target:
+            pair = (record.source, record.target)
+            count[pair] += 1
+            yield (*pair, count[pair]), record

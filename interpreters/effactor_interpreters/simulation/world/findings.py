@@ -1,0 +1,199 @@
+"""Findings that no assertion makes: changed messages, and errors that no caller received.
+
+Live, its receiver sees the change or does not, as it happens; behind a network it never would.
+
+In a live system, an exception after a `tell`, or in a task that is never awaited, is only logged. A
+test could pass although the program is wrong.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping
+from datetime import date, time, timedelta
+from enum import Enum
+from functools import cached_property, lru_cache
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
+
+from effactor._fields import names_of
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import MessageChanged, Unhandled, is_one_of
+from effactor.traces._record import brief
+from effactor_interpreters.fibers.signals import note
+from effactor_interpreters.runtime.lifecycle.supervision import names_error
+from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.simulation.events.events import Delivery, Event, Key
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+_FIXED: Final = (
+    *(type(None), int, float, complex, str, bytes, type, FunctionType),
+    *(Enum, date, time, timedelta, UUID, ActorRef, SystemMessage),
+)
+"""Types whose instances are never changed."""
+
+# Of type Any: they tell nothing of what is inside.
+_DICTS: Any = Mapping
+_LISTS: Any = (list, tuple, set, frozenset, deque)
+_MESSAGES: Any = Message
+
+_DEPTH: Final = 8
+"""Containers inside containers that are looked into: one may contain itself."""
+
+
+class MutableMessages:
+    """The messages under way that could be changed, as they were when they were sent."""
+
+    def __init__(self) -> None:
+        self._sent: dict[Key, Any] = {}
+
+    def keep(self, key: Key, message: Any) -> None:
+        """Remember a message that is sent now, if it can be changed at all."""
+        if _can_change(message):
+            self._sent[key] = _contents(message)
+
+    def has_changed(self, event: Event) -> bool:
+        """Tell whether the message that arrives now is not as it was sent."""
+        if not self._sent:
+            return False
+        before = self._sent.pop(event.key, None)
+        return before is not None and before != _contents(event.subject)
+
+
+@lru_cache(maxsize=1024)
+def _is_fixed(cls: type[Any]) -> bool:
+    return issubclass(cls, _FIXED)
+
+
+@lru_cache(maxsize=1024)
+def _frozen(cls: Any) -> tuple[str, ...] | None:
+    """List the fields of a frozen dataclass; None for any other class."""
+    parameters = getattr(cls, "__dataclass_params__", None)
+    return names_of(cls) if parameters is not None and parameters.frozen else None
+
+
+def _can_change(value: object, depth: int = 0) -> bool:
+    """Tell whether a value may contain mutable values."""
+    cls: Any = type(value)
+    if _is_fixed(cls) or depth > _DEPTH:
+        return False
+    if cls is tuple:
+        parts: Any = value
+        return any(_can_change(part, depth + 1) for part in parts)
+    names = _frozen(cls)
+    if names is None:
+        return True
+    for name in names:  # noqa: SIM110 - each message comes here, and `any` takes twice as long
+        if _can_change(getattr(value, name, None), depth + 1):
+            return True
+    return False
+
+
+def _contents(value: object, depth: int = 0) -> Any:
+    """Copy plain containers and fields. All else stands for itself: a future, say, may change."""
+    cls: Any = type(value)
+    parts: Any = value
+    if _is_fixed(cls):
+        return value
+    if isinstance(value, bytearray):
+        return bytes(value)
+    if isinstance(value, _DICTS):
+        parts = [part for item in parts.items() for part in item]
+    elif not isinstance(value, _LISTS):
+        names = names_of(cls)
+        if names is not None:
+            parts = [getattr(value, name, None) for name in names]
+        else:
+            parts = _attributes(value) if isinstance(value, _MESSAGES) else None
+    if parts is None or depth > _DEPTH:
+        return id(value), value  # equal only to itself, whatever its own `==` says
+    return [_contents(part, depth + 1) for part in parts]
+
+
+def _attributes(message: Any) -> list[Any]:
+    """List the attributes of a message whose class lists no fields, but for what it has cached."""
+    cls: Any = message.__class__
+    values = getattr(message, "__dict__", {})
+    return [v for n, v in values.items() if not isinstance(getattr(cls, n, None), cached_property)]
+
+
+class Unheard:
+    """Collects the errors of a run that no caller received.
+
+    Attributes:
+        permitted: Classes of the exceptions that the scenario allows.
+        allowed: How often one was allowed, by the name of its class and by what.
+        is_timeout_early: Whether asyncio's latest timeout fired before other pending events.
+    """
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self.permitted: tuple[type[BaseException], ...] = ()
+        self.allowed: dict[str, int] = {}
+        self.is_timeout_early: bool = False
+        self._world = world
+        self._found: list[tuple[BaseException, str, str]] = []
+
+    def raised(self, cell: Cell, message: Any, error: BaseException) -> None:
+        """Record an exception of a handler that no sender waits for."""
+        by = " (supervised)" if names_error(cell, message, error) else self._after_fault
+        if cell.system.closing:
+            by = " (in a shutdown)"  # whom it has asked may have stopped before it
+        story = (
+            f"no sender received this error of {cell.full_path}: catch it in the handler, name it "
+            "in the supervisor strategy"
+        )
+        self._found.append((error, story, by))
+
+    def unhandled(self, target: str, path: str, message: Any) -> None:
+        """Record a message sent with `tell` for which the actor has no handler."""
+        cell = self._world.cell_at(path)
+        error = Unhandled(target, message, () if cell is None else cell.behavior.names)
+        story = (
+            f"{brief(message)} was sent with tell, so no sender received this error: add a handler"
+        )
+        self._found.append((error, story, self._after_fault))
+
+    def changed(self, event: Delivery) -> None:
+        """Learn of a message that is not as it was sent."""
+        error = MessageChanged(event.target, event.subject, event.source)
+        self._found.append((error, "send a copy, or a frozen message", ""))
+
+    @property
+    def _after_fault(self) -> str:
+        """What allows an error that a fault may have caused."""
+        injector = self._world.injector
+        return " (after a fault)" if injector is not None and injector.injected else ""
+
+    def excuses(self, error: BaseException) -> bool:
+        """Tell whether an error that ends the run says only that a timeout came early.
+
+        Tests guard themselves with `wait_for` and `timeout`. In bounded time one timeout may beat
+        what it limits, so each of these would fail.
+        """
+        inner: Any = error
+        while len(getattr(inner, "exceptions", ())) == 1:  # of a task group
+            inner = inner.exceptions[0]
+        early = self.is_timeout_early and self._world.time_mode == "bounded"
+        if early and type(inner) is TimeoutError:
+            self.allowed["TimeoutError (came early)"] = 1
+            return True
+        return False
+
+    def check(self) -> None:
+        """Raise the first error that nothing allows; a note says how to allow it."""
+        for name, error in self._world.loop().died():
+            story = f"the task {name} raised this error, and was never awaited: await it"
+            self._found.append((error, story, self._after_fault))
+        for error, story, by in self._found:
+            name = type(error).__name__
+            allowed = name if is_one_of(error, self.permitted) else by and name + by
+            if not allowed:
+                note(error, f"{story}, or allow it with sim.allow({name})")
+                raise error
+            self.allowed[allowed] = self.allowed.get(allowed, 0) + 1
