@@ -16,12 +16,8 @@ from pathlib import Path
 from typing import Any
 
 import shop
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.programs._program import pure
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, handler, pure
+from effactor.interpreters import ActorSystem, RedisBroker
 from shop_actors import Cancel, Charge, NoStock, Payment, Record, Release, Reserve
 
 REDIS = os.environ.get("REDIS", "redis://localhost")

@@ -13,17 +13,20 @@ from typing import Never, TypeVar
 
 from returns.result import Result, Success
 
-from effactor.actors._ref import ActorRef
-from effactor.errors import AskFailed
-from effactor.programs._catch import catch
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._program import Program, fail
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import spaced
-from effactor.topics._operations import free_publish
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import (
+    ActorRef,
+    AskFailed,
+    Do,
+    Program,
+    catch,
+    fail,
+    free_ask,
+    free_spawn,
+    program,
+    spaced,
+)
+from effactor.interpreters import ActorSystem, Simulation
+from effactor.topics import free_publish
 from orders import Malformed, Order
 from shop_actors import (
     Audit,

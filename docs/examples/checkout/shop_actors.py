@@ -4,10 +4,8 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.topics._topic import topic
+from effactor import Actor, Message, handler
+from effactor.topics import topic
 
 
 class NoStock(Exception):

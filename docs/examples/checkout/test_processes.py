@@ -10,10 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import ActorRef
+from effactor.interpreters import Faults, Simulation, explore
 from processes import ACTORS
 from shop import ADA, BOB, EVE, Shop, checkout, once_more
 

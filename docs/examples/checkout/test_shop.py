@@ -5,11 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from effactor.actors._ref import ActorRef
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import ActorRef
+from effactor.interpreters import ActorSystem, Simulation, explore, replay
 from orders import Malformed, Order
 from shop import (
     ADA,

@@ -11,12 +11,9 @@ from pathlib import Path
 from typing_extensions import override
 
 import researchers
-from effactor.agents._events import TaskEvent
-from effactor.agents._system import AgentSystem
-from effactor.flow._flow import Flow
-from effactor.flow._serialization.json_yaml import from_yaml
-from effactor.flow._serialization.names import Registry
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.agents import AgentSystem, TaskEvent
+from effactor.flow import Flow, Registry, from_yaml
+from effactor.interpreters import Simulation
 from research import follow
 from researchers import Answer, Draft, Search
 

@@ -12,13 +12,9 @@ from collections.abc import Callable
 from rich.console import Console
 from rich.live import Live
 
-from effactor.agents._chat_completions import ChatCompletions
-from effactor.agents._events import TaskEvent
-from effactor.agents._run import AgentRun
-from effactor.agents._system import AgentSystem
+from effactor.agents import AgentRun, AgentSystem, ChatCompletions, TaskEvent
 from effactor.errors import ModelFailed
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop
+from effactor.flow import Flow, agent, loop
 from researchers import Answer, Assistant, Critic, FactChecker, Search, Writer, judge, settle
 from stand_in import StandIn
 from task_tree import TaskTree

@@ -8,12 +8,8 @@ from pathlib import Path
 from typing_extensions import override
 
 from corpus import Corpus, Passage
-from effactor.agents._agent import AgentActor
-from effactor.agents._card import AgentCard
-from effactor.agents._models import LanguageModel, ModelAgent
-from effactor.agents._task import Task
-from effactor.errors import LoopExhausted
-from effactor.flow._nodes import Continue, Done
+from effactor.agents import AgentActor, AgentCard, LanguageModel, ModelAgent, Task
+from effactor.flow import Continue, Done, LoopExhausted
 from stand_in import StandIn
 
 

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import dataclass
 
 from corpus import stem_of, words_of
-from effactor.agents._models import ChatMessage
+from effactor.agents import ChatMessage
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from rich.text import Text
 from rich.tree import Tree
 
-from effactor.agents._events import TaskEvent
+from effactor.agents import TaskEvent
 
 _MARKS = {
     "task_completed": ("✓", "green"),

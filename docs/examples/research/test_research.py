@@ -13,14 +13,9 @@ from endpoints import event, served
 
 import researchers
 from broken import YAML, check_ends, failing_search, hanging_search, slow_search
-from effactor.agents._events import TaskEvent
-from effactor.agents._models import ChatMessage
-from effactor.agents._system import AgentSystem
-from effactor.flow._serialization.json_yaml import from_yaml
-from effactor.flow._serialization.names import Registry
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.agents import AgentSystem, ChatMessage, TaskEvent
+from effactor.flow import Registry, from_yaml
+from effactor.interpreters import Simulation, explore, simulate
 from research import follow, main, research
 from researchers import Answer, Assistant, the_corpus
 from stand_in import StandIn

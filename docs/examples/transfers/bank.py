@@ -5,11 +5,8 @@ import sys
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._windows import tumbling
-from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT, tumbling
 from transfers import Payment, Transfer, a_day
 
 

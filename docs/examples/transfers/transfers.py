@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from random import Random
 
-from effactor.stream_agents._topics import Record
-from effactor.topics._codecs import Encoded
+from effactor.stream_agents import Record
+from effactor.topics import Encoded
 
 DAY = 86_400  # seconds
 
