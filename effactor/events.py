@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ActorEvent",
-    "DeadLetter",
+    "DeadLettered",
     "Delivered",
     "Dropped",
     "HandlerRaised",
@@ -238,7 +238,7 @@ class Stopped(ActorEvent):
 
 
 @final
-class DeadLetter(ActorEvent):
+class DeadLettered(ActorEvent):
     """A message sent with `tell` was not handled.
 
     Attributes:

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from typing_extensions import override
 
-from effactor import errors
+from effactor import errors, flow
 from effactor.errors import ActorNotFound, AskTimeout, Deadlock, NameTaken, Timeout
 from effactor.traces._canonical import canonical
 
 ERRORS: list[Any] = [
     cls
-    for cls in vars(errors).values()
+    for cls in (*vars(errors).values(), *vars(flow).values())
     if isinstance(cls, type) and issubclass(cls, errors.EffactorError) and "__init__" in vars(cls)
 ]
 

@@ -13,7 +13,7 @@ from typing_extensions import TypeVar
 import effactor.cli._console as console
 from effactor.cli._console import FINE, FOUND, WrongInput
 from effactor.cli._targets import load_module
-from effactor.errors import BadFlow
+from effactor.flow import BadFlow
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.schema import schema

@@ -7,7 +7,6 @@ from effactor.flow._flow import Flow
 
 # isort: split
 from effactor._lazy import public_names
-from effactor.errors import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._checking import Problem, check
 from effactor.flow._concurrency import (
     QuorumResult,
@@ -18,7 +17,15 @@ from effactor.flow._concurrency import (
     zip_all,
 )
 from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
+from effactor.flow._nodes import (
+    BadFlow,
+    Continue,
+    Done,
+    FilterFailed,
+    GuardFailed,
+    LoopExhausted,
+    NoBranch,
+)
 
 if TYPE_CHECKING:
     from effactor.flow._mermaid import to_mermaid

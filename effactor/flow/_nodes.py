@@ -1,4 +1,4 @@
-"""The nodes of flows, a class for each way to combine agents, and the results of a loop's body.
+"""The nodes of flows, a class for each way to combine agents; the results of loops; the errors.
 
 Nodes only keep what they are given; the functions and methods that make them check it. The
 names of their fields are those of the written forms, except that an agent's `timeout` is its
@@ -10,8 +10,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, final
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeVar, override
 
+from effactor._quoting import quoted
+from effactor.errors import EffactorError
 from effactor.flow._flow import Flow, I_contra, O_co
 
 if TYPE_CHECKING:
@@ -291,3 +293,94 @@ class Concurrency(Flow[I_contra, O_co]):
 
     source: Flow[Any, Any]
     limit: int
+
+
+class BadFlow(EffactorError, ValueError):
+    """A text is not a valid flow, or a flow cannot be written as text.
+
+    Attributes:
+        problems: The problems, each with its location.
+    """
+
+    def __init__(self, problems: tuple[str, ...]) -> None:
+        super().__init__(problems)
+        self.problems = problems
+
+    @override
+    def __str__(self) -> str:
+        return "\n".join(self.problems)
+
+
+class FilterFailed(EffactorError):
+    """The predicate of a flow's `filter` was false.
+
+    Attributes:
+        value: The value that did not pass.
+    """
+
+    def __init__(self, value: object) -> None:
+        super().__init__(value)
+        self.value = value
+
+    @override
+    def __str__(self) -> str:
+        return f"filter: the predicate is false for {quoted(self.value)}"
+
+
+class GuardFailed(EffactorError):
+    """The check of a flow's `guard` returned false.
+
+    Attributes:
+        value: The value that did not pass.
+    """
+
+    def __init__(self, value: object) -> None:
+        super().__init__(value)
+        self.value = value
+
+    @override
+    def __str__(self) -> str:
+        return f"guard: the check is false for {quoted(self.value)}"
+
+
+class NoBranch(EffactorError, LookupError):
+    """The output of a flow has a type for which `branch` has no flow.
+
+    Attributes:
+        value: The output.
+        types: The types that have a branch.
+    """
+
+    def __init__(self, value: object, types: tuple[type[Any], ...]) -> None:
+        super().__init__(value, types)
+        self.value = value
+        self.types = types
+
+    @override
+    def __str__(self) -> str:
+        known = ", ".join(kind.__name__ for kind in self.types)
+        return (
+            f"branch: no flow for {type(self.value).__name__}, got {quoted(self.value)}; there are "
+            f"branches for {known}; add one for object as the default"
+        )
+
+
+class LoopExhausted(EffactorError, RuntimeError):
+    """A flow's loop did not end within its maximum number of rounds.
+
+    Attributes:
+        max_iter: The maximum number of rounds.
+        value: The input of the next round.
+    """
+
+    def __init__(self, max_iter: int, value: object) -> None:
+        super().__init__(max_iter, value)
+        self.max_iter = max_iter
+        self.value = value
+
+    @override
+    def __str__(self) -> str:
+        return (
+            f"loop: no Done within max_iter={self.max_iter} rounds; "
+            f"the input of the next round is {quoted(self.value)}"
+        )

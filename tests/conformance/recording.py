@@ -31,7 +31,7 @@ _KINDS: Final[dict[type[events.SystemEvent], str]] = {
     events.SpawnFailed: "spawn failed",
     events.Restarted: "restarted",
     events.Stopped: "stopped",
-    events.DeadLetter: "dead letter",
+    events.DeadLettered: "dead letter",
 }
 
 
@@ -90,7 +90,7 @@ class LiveRecording:
             outcome = canonical(event.reply)
         sender = getattr(event, "sender", None) or ""
         # Now, and not later, because the receiver may change the message.
-        has_message = isinstance(event, events.MessageEvent | events.DeadLetter)
+        has_message = isinstance(event, events.MessageEvent | events.DeadLettered)
         message = canonical(event.message) if has_message else ""
         self.occurrences.append(Occurrence(kind, event.target, sender, message, outcome, at))
 

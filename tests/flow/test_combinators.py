@@ -11,15 +11,8 @@ import pytest
 from workers import Job, log, run
 from worlds import World
 
-from effactor.errors import (
-    AskTimeout,
-    Failed,
-    FilterFailed,
-    GuardFailed,
-    LoopExhausted,
-    NoBranch,
-    Timeout,
-)
+from effactor.errors import AskTimeout, Failed, Timeout
+from effactor.flow import FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._concurrency import (
     QuorumResult,
     at_least,

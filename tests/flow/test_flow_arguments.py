@@ -11,10 +11,9 @@ from typing import Any, Protocol
 import pytest
 from flows import F, f, same
 
-from effactor import errors
 from effactor.actors._actor import Actor
 from effactor.agents._agent import AgentActor
-from effactor.errors import BadFlow
+from effactor.flow import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._checking import check
 from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
 from effactor.flow._flow import Flow
@@ -322,10 +321,10 @@ def test_a_flow_without_a_meaning_says_so() -> None:
 @pytest.mark.parametrize(
     "error",
     [
-        errors.FilterFailed(1),
-        errors.GuardFailed(1),
-        errors.NoBranch(1, (str, list)),
-        errors.LoopExhausted(3, "x"),
+        FilterFailed(1),
+        GuardFailed(1),
+        NoBranch(1, (str, list)),
+        LoopExhausted(3, "x"),
     ],
     ids=lambda error: type(error).__name__,
 )

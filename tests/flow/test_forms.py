@@ -16,7 +16,7 @@ from flows import Chunks, F, G, Slow, both, f, flows, g, is_even, step, told
 from hypothesis import given
 
 from effactor.agents._agent import AgentActor
-from effactor.errors import BadFlow
+from effactor.flow import BadFlow
 from effactor.flow._flow import Flow
 from effactor.flow._loops import agent, loop_with_state, pure
 from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml

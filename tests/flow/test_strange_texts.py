@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
-from effactor.errors import BadFlow
+from effactor.flow import BadFlow
 from effactor.flow._arguments import is_agent
 from effactor.flow._flow import Flow
 from effactor.flow._serialization.documents import is_list, is_mapping

@@ -17,7 +17,7 @@ from effactor.actors._mailboxes import MemoryMailbox
 from effactor.actors._pool import pool
 from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, AskTimeout
-from effactor.events import DeadLetter
+from effactor.events import DeadLettered
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 SETTINGS: dict[str, dict[str, Any]] = {
@@ -228,7 +228,7 @@ def test_a_dropped_message_may_be_none(world: World) -> None:
         await ref.tell("busy")
         await asyncio.sleep(1)
         dropped: list[Any] = []
-        with system.events.subscribe(lambda event: dropped.append(event.message), DeadLetter):
+        with system.events.subscribe(lambda event: dropped.append(event.message), DeadLettered):
             for message in (None, (1, 2), "last"):
                 await ref.tell(message)
         assert not system.dead_letters

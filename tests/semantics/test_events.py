@@ -29,7 +29,7 @@ from effactor.errors import (
     Unhandled,
 )
 from effactor.events import (
-    DeadLetter,
+    DeadLettered,
     Delivered,
     Dropped,
     HandlerRaised,
@@ -180,7 +180,7 @@ def test_every_message_ends_once(world: World) -> None:
         assert ends == sent, sent - ends
         begun = Counter(event.span for event in of(seen, Delivered))
         assert set(begun.values()) == {1}
-        dead = [event.message for event in of(seen, DeadLetter)]
+        dead = [event.message for event in of(seen, DeadLettered)]
         assert Counter(map(repr, dead)) == Counter(
             map(repr, ["nonsense", Job(1), Job(6), Job(8)]),
         )
@@ -207,7 +207,7 @@ def test_a_message_that_waits_for_room_ends_once(world: World) -> None:
         ended = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
         assert len(sent) == 6
         assert ended == sent, sent - ended
-        assert len(of(seen, DeadLetter)) == 1
+        assert len(of(seen, DeadLettered)) == 1
 
     world.run(body)
 
@@ -451,7 +451,7 @@ def test_nothing_is_built_while_nobody_listens(
         await ref.tell(Job(2))
         await quiet()
         assert made == []
-        actors = system.events.subscribe(lambda _: None, Started, Stopped, DeadLetter)
+        actors = system.events.subscribe(lambda _: None, Started, Stopped, DeadLettered)
         await ref.ask(Job(3))
         assert made == []  # those need no envelopes
         with system.events.subscribe(lambda _: None, Sent):

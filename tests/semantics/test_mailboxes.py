@@ -28,7 +28,7 @@ from effactor.actors._message import Message
 from effactor.actors._pool import pool
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, MailboxFull, MessageDropped
-from effactor.events import DeadLetter
+from effactor.events import DeadLettered
 from effactor.programs._environment import free_sleep
 from effactor.programs._lifecycle import free_spawn
 from effactor.programs._parallel import gather
@@ -548,7 +548,7 @@ def test_a_full_mailbox_by_priority_drops_the_oldest_of_the_least_urgent(world: 
         ref = await system.spawn(Worker, mailbox=mailbox)
         first = await busy_for(ref, 1.0)
         dropped: list[Any] = []
-        system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLetter)
+        system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLettered)
         await _tell_all(ref, [("a", 1), ("b", 0), ("c", 0), ("d", 1), ("e", -1), ("f", 0)])
         await first
         assert await finished(ref) == [1.0, "a", "d", "f"]
@@ -1067,7 +1067,7 @@ def test_of_what_threads_tell_nothing_is_lost_unseen(overflow: Any) -> None:
         ref = await system.spawn(Worker, mailbox=ThreadedMailbox(10, overflow))
         rejected: list[Any] = []
         dropped: list[Any] = []
-        system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLetter)
+        system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLettered)
 
         def produce(who: int) -> None:
             for n in range(200):

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 import effactor.programs._retries as retries
 from effactor._quoting import quoted
-from effactor.errors import Failed, FilterFailed, GuardFailed, LoopExhausted, NoBranch
+from effactor.errors import Failed
 from effactor.flow._arguments import is_flow
-from effactor.flow._nodes import Continue, Done
+from effactor.flow._nodes import Continue, Done, FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.programs._do import program
 from effactor.programs._environment import Call
 from effactor.programs._exits import Cancellation

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._arguments import check_type
 from effactor._quoting import one_line, quoted
-from effactor.errors import BadFlow
 from effactor.flow._checking import check_written
+from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import TWICE, flaws, line_of
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place

@@ -10,10 +10,10 @@ import difflib
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._quoting import one_line, quoted
-from effactor.errors import BadFlow
 from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
 from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
 from effactor.flow._loops import agent, loop, loop_with_state, pure
+from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import (
     MOST_REPEATED,
     endless,

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import effactor.flow._nodes as nodes
 from effactor._quoting import quoted
-from effactor.errors import BadFlow
 from effactor.flow._arguments import a_flow
 from effactor.flow._chains import as_read, chain_of, inside, place_of
 from effactor.flow._flow import Flow
+from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import is_data, is_mapping
 from effactor.flow._serialization.names import qualified, registry_of
 from effactor.flow._serialization.schedules import written

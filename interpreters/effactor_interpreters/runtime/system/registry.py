@@ -457,10 +457,10 @@ class Registry(Scheduler):
         self.world.nobody_took(message, target, lost)
         if is_kept:
             self._room.put(self.dead_letters, DeadLetter(message, target, reason))
-        if self.observed and events.DeadLetter in self.events.wanted:
+        if self.observed and events.DeadLettered in self.events.wanted:
             path = target.removeprefix(f"/{self.name}")
             at = self.loop.time() if self.loop is not None else 0.0
-            self.events.emit(events.DeadLetter(path, at, message, reason))
+            self.events.emit(events.DeadLettered(path, at, message, reason))
         if lost:
             key = target, lost
             if key not in self._lost and len(self._lost) >= _WARNINGS:
