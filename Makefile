@@ -70,13 +70,13 @@ setup: $(EVERYTHING)
 
 # A file's tests stay together: the blocks of a page build on each other.
 PYTEST := pytest -n auto --dist loadfile
-# tests/tiers.py says which tests are slow. All other pages, and the notebooks, are.
+# tests/support/tiers.py says which tests are slow. All other pages, and the notebooks, are.
 QUICK_PATHS := tests README.md docs/examples
 ALL_PATHS := --nbmake tests README.md docs notebooks
 # The tests of the core and the simulator.
-CORE_PATHS := tests/language tests/live tests/simulation tests/testing \
-	$(patsubst %,tests/semantics/test_%.py,asks cancellation concurrency lifecycle streams \
-	supervision timeouts)
+CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing \
+	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \
+	$(patsubst %,tests/runtime/test_%.py,asks concurrency lifecycle streams supervision)
 
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)

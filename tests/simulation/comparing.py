@@ -1,6 +1,6 @@
 """Compare `dpor` with the exhaustive search on many generated programs.
 
-    PYTHONPATH=tests python tests/simulation/comparing.py 5000 --limit 2500 --kind programs
+    PYTHONPATH=tests:tests/support python -m simulation.comparing 5000 --limit 2500 --kind programs
 
 tries programs until so many have been compared, half of them rich in operations. `--kind tasks`
 takes tasks of asyncio, and `--kind sharing` actors that share its locks and the like. Those with

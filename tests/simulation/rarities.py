@@ -1,6 +1,6 @@
 """Programs made at random that fail rarely, and how far their failures are shrunk.
 
-    PYTHONPATH=tests python -m simulation.rarities 200
+    PYTHONPATH=tests:tests/support python -m simulation.rarities 200
 
 finds the least number of deviations of each by trying all schedules with fewer, lets a
 strategy find failures of it with several seeds, and prints how many are shrunk to that.

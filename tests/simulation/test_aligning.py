@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from simulation.faults.programs import Account, Add, Get, Set
+from faults.programs import Account, Add, Get, Set
 from typing_extensions import override
 
 from effactor.actors._actor import Actor

@@ -6,8 +6,8 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from faults.programs import Account, Add, Teller, moving
 from races import count
-from simulation.faults.programs import Account, Add, Teller, moving
 from simulation.rarities import measured, rare
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5

@@ -10,9 +10,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
+from faults.programs import Account, Add, Get, Set, moving
 from hypothesis import given
 from hypothesis import strategies as st
-from simulation.faults.programs import Account, Add, Get, Set, moving
 from typing_extensions import override
 
 from effactor.actors._actor import Actor

@@ -1,0 +1,168 @@
+"""What mypy says to users: exact types with the plugin of `returns`, and errors as documented."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+DOCS = Path(__file__).parents[2] / "docs"
+
+CONFIG = """
+[mypy]
+strict = True
+plugins = returns.contrib.mypy.returns_plugin
+enable_error_code = unused-awaitable
+disable_error_code = empty-body
+
+# Neither file has to do with them, and they bring 1,700 modules to read.
+[mypy-httpx.*,langchain_core.*]
+follow_imports = skip
+
+[mypy-exact]
+disable_error_code = empty-body, unused-awaitable
+"""
+
+EXACT = """
+from collections.abc import Callable
+from typing import Any, Never, assert_type
+
+from returns.converters import flatten
+from returns.iterables import Fold
+from returns.pipeline import flow, pipe
+from returns.pointfree import alt, apply, bind, bind_result, lash, map_
+from returns.result import Result
+
+from effactor.programs._effects import Effect
+from effactor.programs._program import Program, pure
+
+
+class Sql(Effect[str]): ...
+class Bad(Exception): ...
+class Worse(Exception): ...
+
+
+def get(key: str) -> Program[int, Bad, Sql]: ...
+def put(value: int) -> Program[bytes, Bad, Sql]: ...
+def half(value: int) -> Result[float, Bad]: ...
+def worse(error: Bad) -> Worse: ...
+def recover(error: Bad) -> Program[bytes, Worse, Sql]: ...
+def function() -> Program[Callable[[int], float], Bad, Sql]: ...
+def inside() -> Program[Program[int, Bad, Sql], Bad, Sql]: ...
+
+
+assert_type(flow("a", get), Program[int, Bad, Sql])
+assert_type(flow("a", get, bind(put), map_(len)), Program[int, Bad, Sql])
+assert_type(flow("a", get, bind_result(half), alt(worse)), Program[float, Worse, Sql])
+assert_type(flow("a", get, bind(put), lash(recover)), Program[bytes, Worse, Sql])
+assert_type(flow("a", get, apply(function())), Program[float, Bad, Sql])
+assert_type(pipe(get, bind(put))("a"), Program[bytes, Bad, Sql])
+assert_type(flatten(inside()), Program[int, Bad, Sql])
+assert_type(
+    Fold.collect([get("a"), get("b")], Program.from_value(())), Program[tuple[int, ...], Any, Any]
+)
+
+# Methods unite failures; `bind` of `returns.pointfree` wants them equal.
+assert_type(get("a").bind(lambda n: recover(Bad())), Program[bytes, Bad | Worse, Sql])
+flow("a", get, bind(lambda n: recover(Bad())))  # type: ignore[arg-type]
+"""
+
+WRONG = """
+from dataclasses import dataclass
+from typing import Never
+
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
+from effactor.programs._do import Do
+from effactor.programs._effects import Effect
+from effactor.programs._program import Program
+from effactor.programs._do import program
+from effactor.programs._effects import perform
+from effactor.programs._environment import free_sleep
+from effactor.programs._program import fail
+from effactor.programs._sending import free_ask, free_tell
+from effactor_interpreters.fibers.synchronous import run_free
+
+
+class Get(Message[int]): ...
+
+
+counter: ActorRef[Get] = ActorRef.at("/counter")
+
+
+@program
+def yields() -> Do[int, AskFailed]:
+    n: int = yield free_ask(counter, Get())
+    return n
+
+
+@program
+def drops() -> Do[None]:
+    free_tell(counter, Get())
+    yield from free_sleep(1)
+
+
+@program
+def answers_a_program(n: int) -> Do[int, str]:
+    yield from free_sleep(1)
+    return fail("negative")
+
+
+@dataclass(frozen=True)
+class Llm(Effect[str]):
+    prompt: str
+
+
+@dataclass(frozen=True)
+class Mail(Effect[None]):
+    to: str
+    text: str
+
+
+def greet(name: str) -> Program[str, Never, Llm | Mail]:
+    return perform(Llm(name)).tap(lambda text: perform(Mail(name, text)))
+
+
+run_free(greet("Ada"))
+"""
+
+
+@pytest.fixture(scope="module")
+def said(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
+    """What mypy says of both files, a line an error.
+
+    In a process of its own, as mypy keeps millions of objects and changes the recursion limit;
+    and in one, as it reads effactor and the standard library anew in each.
+    """
+    folder = tmp_path_factory.mktemp("mypy")
+    for name, text in {"mypy.ini": CONFIG, "exact.py": EXACT, "wrong.py": WRONG}.items():
+        (folder / name).write_text(text, encoding="utf-8")
+    session = subprocess.run(
+        [sys.executable, "-m", "mypy", "exact.py", "wrong.py"],
+        cwd=folder,
+        capture_output=True,
+        encoding="utf-8",
+        check=False,
+        timeout=300,
+    )
+    assert session.stderr == ""
+    *lines, end = session.stdout.splitlines()
+    assert end.endswith("(checked 2 source files)")
+    return lines
+
+
+def test_functions_of_returns_have_exact_types_with_its_plugin(said: list[str]) -> None:
+    assert [line for line in said if line.startswith("exact.py")] == []
+
+
+def test_the_docs_quote_what_is_said(said: list[str]) -> None:
+    errors = re.findall(r": error: (.*)  \[", "\n".join(said))
+    assert len(errors) == 4
+    quoted = "\n".join(page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md")))
+    assert [message for message in errors if message not in quoted] == []

@@ -1,0 +1,196 @@
+"""The documentation and the page of a failure in Chromium: wide and narrow, light and dark.
+
+The first test builds the documentation, and fails if there is a warning. `make test-all` installs
+what they need.
+"""
+
+from __future__ import annotations
+
+import re
+import selectors
+import shutil
+import subprocess
+import tomllib
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from races import never_many
+from typing_extensions import override
+
+from effactor_interpreters.simulation.exploration.explore import explore
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from playwright.sync_api import Browser, Page, Request
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
+
+ROOT = Path(__file__).parents[2]
+LOOK = Path(__file__).with_name("look.js").read_text("utf-8")
+# The pages of the first three results for each question.
+SEARCH = "(all) => all.map((question) => search(question).slice(0, 3).map(({ id }) => id))"
+
+PAGES = (
+    "index",
+    "start/first-workflow",
+    "workflows/timeouts-and-retries",
+    "actors/mailboxes",
+    "testing/reading-a-failure",
+    "help/error-messages",
+    "concepts/architecture",
+    "reference/errors",
+)
+QUESTIONS = {
+    "how do I stop on SIGTERM": "actors/start-and-stop",
+    "what if the mailbox is full": "actors/mailboxes",
+    "retry with backoff": "workflows/timeouts-and-retries",
+    "how to set a timeout": "workflows/timeouts-and-retries",
+    "run blocking code in a thread": "actors/threads",
+    "restart an actor after an exception": "actors/supervision",
+    "how do I test with pytest": "testing/pytest",
+    "how to mock an HTTP call": "testing/io",
+    "find a deadlock": "start/find-race-conditions",
+    "keep the state after a restart": "production/persist-state",
+    "use it with FastAPI": "production/fastapi",
+    "compare with Ray": "help/comparison",
+    "limit the rate of messages": "actors/middleware",
+    "send a message every minute": "actors/timers",
+    "run actors in several processes": "production/many-processes",
+    "health check for Kubernetes": "production/running-in-production",
+    "messages with a high priority": "actors/mailboxes",
+    "cancel a running program": "workflows/resources-and-cancellation",
+    "where are the logs": "production/events-and-logs",
+    "subscribe to a topic": "actors/publish-and-subscribe",
+}
+
+in_each_look = pytest.mark.parametrize("dark", [False, True], ids=["light", "dark"])
+in_each_width = pytest.mark.parametrize("width", [375, 1280])
+
+
+class QuietHandler(SimpleHTTPRequestHandler):
+    """Serves files, and writes no log."""
+
+    @override
+    def log_message(self, format: str, *args: Any) -> None: ...
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[str]:
+    """The address of the documentation."""
+    make = shutil.which("make")
+    assert make is not None
+    built = subprocess.run([make, "docs"], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert built.returncode == 0, built.stdout + built.stderr
+    handler = partial(QuietHandler, directory=ROOT / "docs/_build/html")
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        Thread(target=server.serve_forever).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    from playwright.sync_api import sync_playwright
+
+    with pytest.MonkeyPatch.context() as patch:
+        # Its event loop may wait for long: see tests/support/hanging.py.
+        patch.setattr(selectors, "DefaultSelector", selectors.SelectSelector)
+        with sync_playwright() as playwright:
+            yield playwright.chromium.launch(executable_path=shutil.which("chromium"))
+
+
+@pytest.fixture
+def complaints() -> list[str]:
+    """Errors on the console, and requests to other hosts."""
+    return []
+
+
+@pytest.fixture
+def page(browser: Browser, complaints: list[str]) -> Iterator[Page]:
+    def check(request: Request) -> None:
+        if not request.url.startswith(("http://127.0.0.1:", "data:")):
+            complaints.append(f"request: {request.url}")
+
+    with browser.new_page() as page:
+        page.set_default_timeout(120_000)
+        page.on("console", lambda said: complaints.extend([said.text] * (said.type == "error")))
+        page.on("pageerror", lambda error: complaints.append(str(error)))
+        page.on("request", check)
+        yield page
+
+
+def look(page: Page, *, width: int, dark: bool) -> dict[str, Any]:
+    """Tell what is wrong with a page in one look. An empty dictionary is a good page."""
+    page.set_viewport_size({"width": width, "height": 900})
+    page.emulate_media(color_scheme="dark" if dark else "light")
+    for diagram in page.locator("pre.mermaid").all():
+        diagram.locator("svg").wait_for()
+    found: dict[str, Any] = page.evaluate(LOOK)
+    assert found.pop("dark") is dark
+    return {problem: where for problem, where in found.items() if where}
+
+
+@in_each_look
+@in_each_width
+def test_the_documentation_can_be_read(
+    page: Page, site: str, complaints: list[str], width: int, dark: bool
+) -> None:
+    problems = {}
+    for name in PAGES:
+        page.goto(f"{site}/{name}.html")
+        problems[name] = look(page, width=width, dark=dark)
+    assert problems == {name: {} for name in PAGES}
+    assert complaints == []
+
+
+@in_each_look
+@in_each_width
+def test_the_page_of_a_failure_can_be_read(
+    page: Page, complaints: list[str], width: int, dark: bool
+) -> None:
+    failure = explore(never_many).failure
+    assert failure is not None
+    page.set_content(failure.html())
+    assert look(page, width=width, dark=dark) == {}
+    assert page.locator("[src], [href]:not([href^='#'])").count() == 0
+    assert page.locator("h1").count() == 1
+    assert page.locator("main, header, nav, section[aria-labelledby]").count() > 0
+    assert complaints == []
+
+
+def test_the_search_shows_its_results(page: Page, site: str, complaints: list[str]) -> None:
+    page.goto(f"{site}/index.html")
+    page.get_by_placeholder("Search").fill("timeout")
+    page.keyboard.press("Enter")
+    page.locator("#search-results li").first.wait_for()
+    assert look(page, width=375, dark=False) == {}
+    assert look(page, width=375, dark=True) == {}
+    assert complaints == []
+
+
+def test_the_search_shows_the_right_guide_first(page: Page, site: str) -> None:
+    words = tomllib.loads((ROOT / "docs/_search/terms.toml").read_text("utf-8"))
+    terms = {guide: re.split(r",\s+", words[guide].get("first", "")) for guide in words}
+    guides = {term: guide for guide in terms for term in terms[guide] if term} | QUESTIONS
+    page.goto(f"{site}/search.html")
+    found = page.evaluate(SEARCH, [*guides])
+    assert {query: pages[:1] for query, pages in zip(guides, found, strict=True)} == {
+        query: [guide] for query, guide in guides.items()
+    }
+
+
+def test_the_search_understands_everyday_words(page: Page, site: str) -> None:
+    answers = tomllib.loads(Path(__file__).with_name("questions.toml").read_text("utf-8"))
+    page.goto(f"{site}/search.html")
+    found = page.evaluate(SEARCH, [*answers])
+    wrong = {
+        question: pages
+        for (question, right), pages in zip(answers.items(), found, strict=True)
+        if not {*pages[:1]} & {*right.split()}
+    }
+    assert len(wrong) < 0.15 * len(answers), wrong

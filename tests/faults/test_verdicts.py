@@ -1,0 +1,124 @@
+"""A verdict says under which conditions it holds, and how much really went wrong."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from faults.programs import Account, Add, Sender, moving, retrying, telling
+
+from effactor.faults._budget import Faults, eventually_heals
+from effactor.faults._plan import crash, drop
+from effactor.programs._program import pure
+from effactor.programs._sending import free_tell
+from effactor_interpreters.simulation.exploration.explore import explore
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
+
+
+def tells(sim: Simulation) -> None:
+    """At the top level, so that other processes can import it."""
+    sim.run(free_tell(sim.spawn(Account, "account"), Add()))
+
+
+def tells_at_once(sim: Simulation) -> None:
+    accounts = [sim.spawn(Account, name) for name in "abc"]
+    sim.run_all([free_tell(account, Add()) for account in accounts])
+
+
+@pytest.mark.parametrize(
+    ("conditions", "said"),
+    [
+        ({}, "time bounded, no faults"),
+        ({"time": "latency"}, "time latency, no faults"),
+        ({"delivery": "unordered"}, "time bounded, delivery unordered, no faults"),
+        ({"lossy": True, "duplicating": True}, "time bounded, lossy, duplicating"),
+        ({"faults": Faults(crash=True)}, "time bounded, at most 1 fault"),
+        (
+            {"faults": Faults(2, crash=True, recoverable=eventually_heals, heal=["/account"])},
+            "time bounded, at most 2 recoverable faults, healed in the end",
+        ),
+        (
+            {"faults": Faults(drop=True, plan=crash("/account", before_event=1)), "lossy": True},
+            "time bounded, lossy, at most 1 fault, 1 planned fault",
+        ),
+    ],
+)
+def test_a_verdict_names_its_conditions(conditions: dict[str, Any], said: str) -> None:
+    text = str(explore(tells, 20, strategy="random", **conditions))
+    assert f"(strategy random, seed 0, {said})" in text
+
+
+def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
+    faults = Faults(2, crash="/teller", pause=True, mailbox_full=True)
+    verdict = explore(moving(Sender), 300, faults=faults)
+    crashes, pauses = verdict.injected["crash"], verdict.injected["pause"]
+    assert crashes
+    assert pauses
+    assert verdict.injected["mailbox_full"] == 0
+    assert (
+        f"; faults: crash {crashes} times (only /teller), pause {pauses} times, mailbox_full never"
+    ) in str(verdict)
+
+
+def test_a_planned_fault_counts_only_when_it_has_happened() -> None:
+    def injected(fault: Any) -> dict[str, int]:
+        return explore(retrying("k"), 10, faults=Faults(0, plan=fault), time="latency").injected
+
+    assert injected(crash("/nobody", before_event=1)) == {"crash": 0}
+    assert injected(crash("/account", before_event=9)) == {"crash": 0}
+    text = str(explore(pure(1), faults=Faults(0, plan=crash("/nobody", at=1.0))))
+    assert "all schedules tried: no failure; faults: crash never (only /nobody)" in text
+
+
+def test_faults_of_the_scenarios_own_hand_count_too() -> None:
+    def by_hand(sim: Simulation) -> None:
+        sim.crash(sim.spawn(Account))
+
+    text = str(explore(by_hand))
+    assert text == (
+        "1 schedule (strategy portfolio, seed 0, time bounded), all schedules tried: no failure; "
+        "faults: crash once"
+    )
+
+
+@pytest.mark.slow
+def test_processes_come_to_the_same_verdict_with_faults() -> None:
+    # The portfolio reduces nothing where faults may come between, in none of its processes.
+    count = partial(explore, tells_at_once, 60, faults=Faults(2, crash=True, drop=True))
+    alone = count()
+    assert str(count(jobs=2)) == str(alone)
+    assert sum(alone.injected.values()) > 0
+
+
+def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
+    seen: dict[str, set[int]] = {}
+
+    def two_senders(sim: Simulation) -> None:
+        account = sim.spawn(Account, "account")
+        sim.run_all([free_tell(account, Add(n)) for n in (1, 2)])
+        sim.settle()
+        seen[strategy].add(sim.actor(account).value)
+
+    for strategy in ("exhaustive", "dpor"):
+        seen[strategy] = set()
+        plan = drop("/account", before_event=1)
+        verdict = explore(two_senders, strategy=strategy, faults=Faults(0, plan=plan))
+        assert verdict.exhausted == (strategy == "exhaustive")
+        assert "exhausted" not in str(verdict)
+    assert seen["dpor"] < seen["exhaustive"] == {1, 2}
+
+
+def test_no_floor_is_promised_where_faults_may_come_between() -> None:
+    assert explore(moving(Sender), 50, strategy="pct").floors
+    assert not explore(moving(Sender), 50, strategy="pct", duplicating=True, time="latency").floors
+
+
+def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
+    failure = explore(telling(again=False), lossy=True, time="latency").failure
+    assert failure is not None
+    assert (
+        "(strategy portfolio, seed 0, time latency, lossy); shrunk to 1 fault:" in failure.explain()
+    )

@@ -1,0 +1,318 @@
+"""The laws notice errors: each of these deliberate ones in the engine breaks a law.
+
+A mutant is one change to the packages, made in a process of its own where the laws run.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeAlias, cast
+
+import pytest
+from typing_extensions import override
+
+HERE = Path(__file__).parent
+ENGINE = "effactor_interpreters.fibers."
+
+
+@dataclass(frozen=True)
+class Mutant:
+    """One change: in *module*, *old* becomes *new*, and then *breaks*.
+
+    Laws whose names begin with *topic* are checked first: one is known not to hold then.
+    """
+
+    breaks: str
+    topic: str
+    module: str
+    old: str
+    new: str
+
+    @override
+    def __str__(self) -> str:
+        return self.breaks
+
+
+MUTANTS = [
+    # ------------------------------------------------------------ frames
+    Mutant(
+        "a finaliser is skipped on an interrupt",
+        "resources",
+        ENGINE + "fibers.frames",
+        "elif tag == ENSURE or (tag == ON_INTERRUPT and kind == INTERRUPT):",
+        "elif (tag == ENSURE) != (kind == INTERRUPT) and tag in {ENSURE, ON_INTERRUPT}:",
+    ),
+    Mutant(
+        "a finaliser is skipped after success",
+        "resources",
+        ENGINE + "fibers.frames",
+        "return EVALUATE, payload, _finalising(fiber, SUCCESS, v, frames)",
+        "return EVALUATE, Pure(None), _finalising(fiber, SUCCESS, v, frames)",
+    ),
+    Mutant(
+        "a finaliser runs twice after a bad end",
+        "resources",
+        ENGINE + "fibers.frames",
+        "fiber.frames = _finalising(fiber, kind, error, frames)\n                return payload",
+        "fiber.frames = (ENSURE, payload, _finalising(fiber, kind, error, frames))\n"
+        "                return payload",
+    ),
+    Mutant(
+        "an interrupt that waited for a finaliser is forgotten",
+        "resources",
+        ENGINE + "fibers.frames",
+        "if not fiber.interrupted or fiber.masked:",
+        "if True:",
+    ),
+    Mutant(
+        "lash recovers from defects",
+        "functor",
+        ENGINE + "fibers.frames",
+        "elif kind == FAILURE:\n                recovery",
+        "elif kind in {FAILURE, DEFECT} and tag != EXIT:\n                recovery",
+    ),
+    Mutant(
+        "attempt answers defects",
+        "errors",
+        ENGINE + "fibers.frames",
+        "            elif kind == DEFECT:\n",
+        "            elif kind == DEFECT:\n"
+        "                if tag == ATTEMPT:\n"
+        "                    fiber.frames = frames\n"
+        "                    return Pure(Failure(error))\n",
+    ),
+    Mutant(
+        "catch does not look at the class",
+        "errors",
+        ENGINE + "fibers.frames",
+        "if tag == CATCH and is_one_of(error, payload[0]):",
+        "if tag == CATCH:",
+    ),
+    Mutant(
+        "lash gets answers too",
+        "functor",
+        ENGINE + "fibers.frames",
+        "(LASH, p.function, frames)",
+        "(LASH, p.function, (0, p.function, frames))",
+    ),
+    Mutant(
+        "a handler stays in force after its program has answered",
+        "monad",
+        ENGINE + "fibers.frames",
+        "if kind == EFFECTS:\n        fiber.effects = payload",
+        "if kind == EFFECTS:\n        pass",
+    ),
+    Mutant(
+        "a handler stays in force after its program has failed",
+        "monad",
+        ENGINE + "fibers.frames",
+        "elif tag == EFFECTS:\n                fiber.effects = payload",
+        "elif tag == EFFECTS:\n                pass",
+    ),
+    Mutant(
+        "the end of an inner uninterruptible program ends the outer one",
+        "resources",
+        ENGINE + "fibers.frames",
+        "elif kind == MASK:\n        fiber.masked -= 1",
+        "elif kind == MASK:\n        fiber.masked = 0",
+    ),
+    Mutant(
+        "an acquisition can be interrupted",
+        "resources",
+        ENGINE + "fibers.frames",
+        "return p.acquire, (ACQUIRE, p, frames)",
+        "fiber.masked -= 1\n    return p.acquire, (ACQUIRE, p, frames)",
+    ),
+    Mutant(
+        "a scope is not closed after a bad end",
+        "resources",
+        ENGINE + "fibers.frames",
+        "kind, error, frames = close(fiber, payload, kind, error, frames)",
+        "pass",
+    ),
+    # ------------------------------------------------------------ fibers
+    Mutant(
+        "map calls its function twice",
+        "functor",
+        ENGINE + "fibers.fiber",
+        "if kind == MAP:\n                            v = payload(v)",
+        "if kind == MAP:\n                            v = payload(payload(v))",
+    ),
+    Mutant(
+        "a second run of a block resumes the first one's generator",
+        "interpreter",
+        ENGINE + "fibers.fiber",
+        "p.function.function(*p.args, **p.kwargs)",
+        "p.function.function.__dict__.setdefault(p, p.function.function(*p.args, **p.kwargs))",
+    ),
+    Mutant(
+        "a failure that passes through finally becomes a defect",
+        "resources",
+        ENGINE + "fibers.frames",
+        "fiber.mark(raised)",
+        "pass",
+    ),
+    Mutant(
+        "what a loser was given is lost",
+        "concurrency: an interrupted get does not lose the item of the queue",
+        ENGINE + "fibers.fiber",
+        "if kind == GIVEN:\n                value[2]()\n",
+        "if kind == GIVEN:\n                pass\n",
+    ),
+    Mutant(
+        "an interrupt that came before a turn is forgotten",
+        "concurrency: race does not start programs after the first result",
+        ENGINE + "fibers.fiber",
+        "if self.interrupted and not self.masked:\n            if kind == GIVEN:",
+        "if kind == INTERRUPT:\n            if kind == GIVEN:",
+    ),
+    Mutant(
+        "what a handler performs is not left to those further out",
+        "monad",
+        ENGINE + "fibers.fiber",
+        "inside, self.effects = self.effects, outer",
+        "inside, self.effects = outer, outer",
+    ),
+    # ------------------------------------------------------------ groups
+    Mutant(
+        "losers are not interrupted",
+        "interpreter: bind equals two separate runs",
+        ENGINE + "concurrency.parallel",
+        "interrupt(self.branches())",
+        "pass",
+    ),
+    Mutant(
+        "losers are not awaited",
+        "resources: a nested uninterruptible section does not end the outer section",
+        ENGINE + "concurrency.parallel",
+        "if self.running or self.leaving or self._is_turning:",
+        "if self._is_turning or (self.decided is None and self.running):",
+    ),
+    Mutant(
+        "results are in order of completion",
+        "concurrency: zip with pure returns a pair",
+        ENGINE + "concurrency.parallel",
+        "self.results[number] = outcome.value",
+        "self.results = [*self.results[1:], outcome.value]",
+    ),
+    Mutant(
+        "the limit of concurrency is ignored",
+        "concurrency: gather never runs more programs than its limit",
+        ENGINE + "concurrency.parallel",
+        "while len(self.running) < self._limit:",
+        "while True:",
+    ),
+    Mutant(
+        "the defect of a loser is lost",
+        "concurrency: race raises the defect of an interrupted program",
+        ENGINE + "concurrency.parallel",
+        "self._defects.append(outcome.defect)",
+        "pass",
+    ),
+    # ------------------------------------------------------------ time and forks
+    Mutant(
+        "a timeout does not interrupt",
+        "concurrency: a timeout interrupts the program and then fails",
+        ENGINE + "concurrency.timeouts",
+        "self.branch.interrupt()",
+        "self._ended(FailedWith(None))",
+    ),
+    Mutant(
+        "a scope does not interrupt its forks",
+        "concurrency: a scope interrupts its forks at its end and waits for them",
+        ENGINE + "concurrency.forks",
+        "for member in members:\n            member.interrupt()",
+        "",
+    ),
+    Mutant(
+        "a scope does not await its forks",
+        "concurrency: a scope interrupts its forks at its end and waits for them",
+        ENGINE + "concurrency.forks",
+        "if member.when_ended(self):",
+        "if False:",
+    ),
+    Mutant(
+        "a scope releases in order of acquisition",
+        "resources",
+        ENGINE + "fibers.scopes",
+        "for finalizer in reversed(self.finalizers):",
+        "for finalizer in self.finalizers:",
+    ),
+    # ------------------------------------------------------------ programs
+    Mutant(
+        "retry is off by one",
+        "schedules",
+        "effactor.schedules._basic",
+        "return Decision(0.0, state - 1) if state else None",
+        "return Decision(0.0, state - 1) if state > 1 else None",
+    ),
+    Mutant(
+        "a delay is not waited for",
+        "schedules",
+        "effactor.programs._retries",
+        "if delay > 0 else program",
+        "if delay > 1 else program",
+    ),
+    Mutant(
+        "tap changes the answer",
+        "monad",
+        "effactor.programs._program",
+        "return FlatMap(self.function(answer), Always(Pure(answer)))",
+        "return self.function(answer)",
+    ),
+    Mutant(
+        "pickle turns arguments round",
+        "values",
+        "effactor.programs._structure",
+        "tuple(restored(inside) for inside in value)",
+        "tuple(restored(inside) for inside in value[::-1])",
+    ),
+]
+
+
+Noticed: TypeAlias = "dict[Mutant | None, tuple[str | None, str]]"
+
+
+@pytest.fixture(scope="module")
+def noticed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Noticed:
+    """Tell for none, and for each mutant of the selected tests, which law does not hold."""
+    mutants = [
+        cast("Mutant", item.callspec.params["mutant"])
+        for item in request.session.items
+        if isinstance(item, pytest.Function)
+        if "noticed" in item.fixturenames and hasattr(item, "callspec")
+    ]
+    done = subprocess.run(
+        [sys.executable, str(HERE / "reduced.py")],
+        # Coverage would look for the lines of mutants in the packages.
+        env={
+            **{name: value for name, value in os.environ.items() if "COVERAGE" not in name},
+            "PYTHONPATH": os.pathsep.join(sys.path),
+        },
+        cwd=tmp_path_factory.mktemp("laws"),
+        input=json.dumps([[each.topic, each.module, each.old, each.new] for each in mutants]),
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
+    laws = [json.loads(line) for line in done.stdout.splitlines()]
+    assert len(laws) == 1 + len(mutants), done.stderr
+    return {mutant: (law, done.stderr) for mutant, law in zip([None, *mutants], laws, strict=True)}
+
+
+def test_the_laws_hold_without_a_mutation(noticed: Noticed) -> None:
+    assert noticed[None][0] is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mutant", MUTANTS, ids=str)
+def test_a_law_breaks_if(mutant: Mutant, noticed: Noticed) -> None:
+    law, errors = noticed[mutant]
+    assert law is not None, f"no law has noticed that {mutant}\n{errors}"
+    print(f"{mutant}: {law}")  # noqa: T201 - shown by pytest -s: who has noticed it
