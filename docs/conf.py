@@ -112,34 +112,9 @@ nitpick_ignore_regex = [
 
 # The first of them that has a name is linked to.
 _public_modules = (
-    "effactor",
-    "effactor.programs",
-    "effactor.programs",
-    "effactor.schedules",
-    "effactor.programs",
-    "effactor.programs",
-    "effactor.coordination",
-    "effactor.programs",
-    "effactor.streams",
-    "effactor.actors",
-    "effactor.actors",
-    "effactor.actors",
-    "effactor.actors",
-    "effactor.middleware",
-    "effactor.actors",
-    "effactor.actors",
-    "effactor.topics",
-    "effactor.events",
-    "effactor.errors",
-    "effactor.interpreters",
-    "effactor.faults",
-    "effactor.consistency",
-    "effactor.testing",
-    "effactor.agents",
-    "effactor.flow",
-    "effactor.moa",
-    "effactor.compat.messaging",
-    "effactor.compat.autogen",
+    *("programs", "schedules", "coordination", "actors", "topics", "streams", "events", "errors"),
+    *("interpreters", "faults", "traces", "consistency", "testing", "middleware", "agents"),
+    *("flow", "moa", "stream_agents", "compat.messaging", "compat.autogen"),
 )
 
 
@@ -155,7 +130,7 @@ def link_to_public_name(
         return None
     name = str(node["reftarget"]).rpartition(".")[2]
     python = env.domains.python_domain
-    for module in _public_modules:
+    for module in (f"effactor.{each}" for each in _public_modules):
         if f"{module}.{name}" in python.objects:
             return python.resolve_xref(
                 env,

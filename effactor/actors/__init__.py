@@ -3,9 +3,7 @@
 This package describes actors: their classes, handlers, messages, refs, mailboxes, supervision and
 stop policies. An `ActorSystem` runs them::
 
-    from effactor.actors._actor import Actor
-    from effactor.actors._handler import handler
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import Actor, ActorSystem, handler
 
     class Clerk(Actor[str]):
         @handler

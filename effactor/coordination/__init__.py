@@ -2,8 +2,8 @@
 
 Programs that run at the same time use a queue::
 
-    from effactor.coordination._queue import Queue
-    from effactor_interpreters.simulation.scenario.run import simulate
+    from effactor.coordination import Queue
+    from effactor.interpreters import simulate
 
     orders = Queue[str](10)
     assert simulate(orders.put("tea").then(orders.get())).value == "tea"

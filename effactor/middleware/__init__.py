@@ -2,11 +2,8 @@
 
 Give middleware to `spawn`::
 
-    from effactor.actors._actor import Actor
-    from effactor.schedules._basic import recurs
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor.middleware._observing import LoggingMiddleware
-    from effactor.middleware._retry import RetryMiddleware
+    from effactor import Actor, ActorSystem, recurs
+    from effactor.middleware import LoggingMiddleware, RetryMiddleware
 
     async def main() -> None:
         async with ActorSystem("shop") as system:

@@ -2,7 +2,7 @@
 
 A schedule returns the next delay, or ends::
 
-    from effactor.schedules._basic import exponential, recurs
+    from effactor import exponential, recurs
 
     schedule = exponential(0.1) & recurs(3)  # for program.retry(schedule)
     assert schedule.delays() == [0.1, 0.2, 0.4]
