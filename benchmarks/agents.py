@@ -1,7 +1,6 @@
 """Agents beside the actors that they are: what a task, a child, a chunk and a run cost.
 
-Nobody follows the runs, as in most programs; `observing` has what listeners cost. Times with an
-aim are told at the pace of the first table's machine: see `pace`.
+Nobody follows the runs, as in most programs; `observing` has what listeners cost.
 """
 
 from __future__ import annotations
@@ -10,16 +9,14 @@ import gc
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
-from statistics import median
+from statistics import median, quantiles
 from typing import Any
 
 from typing_extensions import override
 
 from benchmarks.actors import Awaited, Get
 from benchmarks.ephemerals import Boss, gathered
-from benchmarks.latency import percentiles
-from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
-from benchmarks.pace import slowdown
+from benchmarks.measuring import MICRO, Case, Effort, Row, compare, overhead, speedup
 from effactor.agents._agent import AgentActor
 from effactor.agents._system import AgentSystem
 from effactor.agents._task import Task
@@ -131,33 +128,25 @@ async def _a_second(
     effort: Effort, what: str, aim: int, unit: str, size: int, run: Callable[[], Awaitable[object]]
 ) -> Row:
     """Count how many of *size* things a run makes in a second of CPU time."""
-    here: list[float] = []
-    there: list[float] = []
+    samples: list[float] = []
     for _ in range(effort.repetitions):
         gc.collect()
         begin = time.process_time()
         await run()
-        here.append(size / (time.process_time() - begin))
-        there.append(here[-1] * await slowdown())
-    detail = f"{median(here):,.0f} here"
-    return Row(TOPIC, what, median(there), unit, detail, aim)
+        samples.append(size / (time.process_time() - begin))
+    return Row(TOPIC, what, median(samples), unit, "", aim)
 
 
 async def _latency(
     effort: Effort, what: str, most: float | None, run: Callable[[], Awaitable[object]]
 ) -> list[Row]:
-    here: list[float] = []
-    there: list[float] = []
-    for _ in range(effort.times(20)):
-        pace = await slowdown()
-        for _ in range(1_000):
-            begin = time.perf_counter()
-            await run()
-            here.append(time.perf_counter() - begin)
-            there.append(here[-1] / pace)
-    p50, p99 = percentiles(there)
-    p50_here, p99_here = percentiles(here)
+    samples: list[float] = []
+    for _ in range(effort.times(20) * 1_000):
+        begin = time.perf_counter()
+        await run()
+        samples.append(time.perf_counter() - begin)
+    cuts = quantiles(samples, n=100)
     return [
-        Row(TOPIC, f"p50 of {what}", p50, "us", f"{p50_here:.3g} us here", most, at_least=False),
-        Row(TOPIC, f"p99 of {what}", p99, "us", f"{p99_here:.3g} us here"),
+        Row(TOPIC, f"p50 of {what}", cuts[49] * MICRO, "us", "", most, at_least=False),
+        Row(TOPIC, f"p99 of {what}", cuts[98] * MICRO, "us", ""),
     ]

@@ -1,7 +1,6 @@
 """The simulator, on one core: schedules in a second, what a run and a choice cost, reduction.
 
-What it takes to find bugs is measured by `python -m benchmarks.actorbugs`. Speeds are told at the
-pace of the first table's machine: see `pace`.
+What it takes to find bugs is measured by `python -m benchmarks.actorbugs`.
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ from dataclasses import dataclass
 from statistics import median
 
 from benchmarks.measuring import MICRO, Effort, Row
-from benchmarks.pace import slowdown
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._message import Message
@@ -78,24 +76,22 @@ async def rows(effort: Effort) -> list[Row]:
     schedules = effort.times(2000)
     made: list[Row] = []
     for strategy in ("random", "portfolio"):
-        here: list[float] = []
-        there: list[float] = []
+        speeds: list[float] = []
         distinct = 0
         for repetition in range(3):
             gc.collect()
             begin = time.process_time()
             verdict = explore(four_checkouts, schedules, seed=repetition, strategy=strategy)
-            here.append(schedules / (time.process_time() - begin))
-            there.append(here[-1] * await slowdown())
+            speeds.append(schedules / (time.process_time() - begin))
             _check(verdict, schedules)
             distinct = verdict.distinct
         made.append(
             Row(
                 TOPIC,
                 f"schedules of {STEPS} steps, {strategy}",
-                median(there),
+                median(speeds),
                 "a second",
-                f"{median(here):,.0f} here; {distinct:,} of {schedules:,} different",
+                f"{distinct:,} of {schedules:,} different",
                 2000,
             )
         )
@@ -116,7 +112,7 @@ async def _costs(effort: Effort) -> list[Row]:
         return scenario
 
     async def cost(scenario: Callable[[Simulation], None]) -> tuple[float, int]:
-        """Return the CPU seconds of a run at that pace, and its steps."""
+        """Return the CPU seconds of a run, and its steps."""
         schedules = effort.times(1000)
         seconds: list[float] = []
         steps = 0
@@ -124,7 +120,7 @@ async def _costs(effort: Effort) -> list[Row]:
             gc.collect()
             cpu = time.process_time()
             verdict = explore(scenario, schedules, seed=seed, strategy="random")
-            seconds.append((time.process_time() - cpu) / schedules / await slowdown())
+            seconds.append((time.process_time() - cpu) / schedules)
             steps = verdict.steps // schedules
         return median(seconds), steps
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
@@ -12,7 +11,6 @@ from statistics import mean, median
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.catalogue import BUGS
-from benchmarks.pace import slowdown
 from effactor_interpreters.simulation.exploration.explore import explore
 
 TIMED = 200
@@ -30,7 +28,6 @@ class Search:
             there was none within the limit.
         limit: How many were tried at most.
         speed: Schedules of the fixed twin in a second of CPU time.
-        paced: The same at the pace of the machine for which speeds were aimed at: see `pace`.
     """
 
     bug: str
@@ -38,7 +35,6 @@ class Search:
     schedules: tuple[int | None, ...]
     limit: int
     speed: float
-    paced: float
 
     @property
     def missed(self) -> int:
@@ -94,23 +90,19 @@ def search(task: Task) -> Search:
             bug.scenario, task.limit, seed=seed, strategy=task.strategy, **bug.conditions
         )
         schedules.append(None if verdict.ok else verdict.runs)
-    speed, paced = _speeds(bug, task.strategy)
-    return Search(task.bug, task.strategy, tuple(schedules), task.limit, speed, paced)
+    return Search(task.bug, task.strategy, tuple(schedules), task.limit, _speed(bug, task.strategy))
 
 
-def _speeds(bug: Bug, strategy: str) -> tuple[float, float]:
+def _speed(bug: Bug, strategy: str) -> float:
     # The twin's, because a search that finds something goes on to shrink it.
-    here: list[float] = []
-    there: list[float] = []
+    speeds: list[float] = []
     for seed in range(5):
-        pace = asyncio.run(slowdown())
         begin = time.process_time()
         verdict = explore(bug.fixed, TIMED, seed=seed, strategy=strategy, **bug.conditions)
         if not verdict.ok:
             raise AssertionError(str(verdict))
-        here.append(verdict.runs / (time.process_time() - begin))
-        there.append(here[-1] * pace)
-    return median(here), median(there)
+        speeds.append(verdict.runs / (time.process_time() - begin))
+    return median(speeds)
 
 
 def searches(

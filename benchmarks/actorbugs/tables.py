@@ -28,7 +28,7 @@ def by_program(bugs: Sequence[Bug], found: Sequence[Search], strategies: Sequenc
     rows: list[list[str]] = []
     for bug in bugs:
         mine = [results.get((bug.name, strategy)) for strategy in strategies]
-        speeds = [result.paced for result in mine if result is not None]
+        speeds = [result.speed for result in mine if result is not None]
         speed = f"{median(speeds):,.0f}" if speeds else _NONE
         about = [bug.name, bug.kind, ", ".join(bug.kinds) or "none", str(bug.depth)]
         rows.append([*about, *map(_cell, mine), speed])
@@ -52,7 +52,6 @@ def by_strategy(found: Sequence[Search], strategies: Sequence[str]) -> str:
         "median of means",
         "largest mean",
         "median schedules/s",
-        "here",
     ]
     rows: list[list[str]] = []
     for strategy in strategies:
@@ -67,7 +66,6 @@ def by_strategy(found: Sequence[Search], strategies: Sequence[str]) -> str:
                 f"{sum(result.missed for result in mine)}",
                 f"{median(result.mean for result in mine):.1f}",
                 f"{_mean(worst)} ({worst.bug})",
-                f"{median(result.paced for result in mine):,.0f}",
                 f"{median(result.speed for result in mine):,.0f}",
             ]
         )

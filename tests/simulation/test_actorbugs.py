@@ -129,16 +129,16 @@ def test_the_runner_refuses_an_unknown_strategy(capsys: pytest.CaptureFixture[st
 
 def test_figures_are_those_of_the_seeds() -> None:
     bugs = [bug for bug in BUGS if bug.name == "last_seat"]
-    one = Search("last_seat", "random", (2, 4, None), 9, 1000.0, 4000.0)
-    two = Search("last_seat", "portfolio", (1, 2, 3), 9, 3000.0, 6000.0)
+    one = Search("last_seat", "random", (2, 4, None), 9, 4000.0)
+    two = Search("last_seat", "portfolio", (1, 2, 3), 9, 6000.0)
     table = by_program(bugs, [one, two], ["random", "portfolio"])
     assert table.splitlines()[-1] == (
         "| last_seat | atomicity violation | none | 1 | ≥ 5.0 / 4 / 9, 1 missed | 2.0 / 2 / 3 "
         "| 5,000 |"
     )
     assert by_strategy([one, two], ["random", "portfolio"]).splitlines()[2:] == [
-        "| random | 0 of 1 | 1 | 5.0 | ≥ 5.0 (last_seat) | 4,000 | 1,000 |",
-        "| portfolio | 1 of 1 | 0 | 2.0 | 2.0 (last_seat) | 6,000 | 3,000 |",
+        "| random | 0 of 1 | 1 | 5.0 | ≥ 5.0 (last_seat) | 4,000 |",
+        "| portfolio | 1 of 1 | 0 | 2.0 | 2.0 (last_seat) | 6,000 |",
     ]
 
 
