@@ -127,18 +127,20 @@ async def outcome(ask: Any) -> Any:
 
 
 @pytest.mark.parametrize("how", ["program", "context", "async", "slow"])
-def test_the_next_message_is_for_the_new_handlers(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        before = await door.ask(Enter("ann"))
-        await door.ask(Lock(how))
-        waiting = asyncio.ensure_future(door.ask(Enter("bob")))
-        await asyncio.sleep(5)
-        assert not waiting.done()
-        released = await door.ask(Unlock())
-        return before, released, await waiting, await door.ask(Unlock())
-
-    assert world.run(body) == ("ann is in", 1, "bob is in", -1)
+async def test_the_next_message_is_for_the_new_handlers(system: ActorSystem, how: str) -> None:
+    door = await system.spawn(Door, "door")
+    before = await door.ask(Enter("ann"))
+    await door.ask(Lock(how))
+    waiting = asyncio.ensure_future(door.ask(Enter("bob")))
+    await asyncio.sleep(5)
+    assert not waiting.done()
+    released = await door.ask(Unlock())
+    assert (before, released, await waiting, await door.ask(Unlock())) == (
+        "ann is in",
+        1,
+        "bob is in",
+        -1,
+    )
 
 
 @pytest.mark.parametrize("how", ["program", "context", "async", "slow"])
@@ -207,7 +209,9 @@ def test_a_declared_failure_keeps_the_new_handlers_and_a_restart_does_not(world:
     assert log == ["restarted"]
 
 
-def test_become_replaces_what_it_became_and_unbecome_goes_back_to_the_class(world: World) -> None:
+async def test_become_replaces_what_it_became_and_unbecome_goes_back_to_the_class(
+    system: ActorSystem,
+) -> None:
     class Mood(Actor[str]):
         @override
         def on_receive(self, message: str) -> Any:
@@ -223,12 +227,16 @@ def test_become_replaces_what_it_became_and_unbecome_goes_back_to_the_class(worl
             changes = {"merry": become(self.merry), "sad": become(self.sad), "calm": unbecome()}
             return changes.get(message, pure(None)).map(lambda _: mood)
 
-    async def body(system: ActorSystem) -> Any:
-        mood = await system.spawn(Mood)
-        words = ["merry", "sad", "?", "calm", "calm", "?"]
-        return [await mood.ask(word) for word in words]
-
-    assert world.run(body) == ["calm", "merry", "sad", "sad", "calm", "calm"]
+    mood = await system.spawn(Mood)
+    words = ["merry", "sad", "?", "calm", "calm", "?"]
+    assert [await mood.ask(word) for word in words] == [
+        "calm",
+        "merry",
+        "sad",
+        "sad",
+        "calm",
+        "calm",
+    ]
 
 
 def test_an_actor_may_become_something_when_it_starts(world: World) -> None:
@@ -256,7 +264,7 @@ def test_an_actor_may_become_something_when_it_starts(world: World) -> None:
     assert world.run(body) == [False, 1, "ann is in"] * 2
 
 
-def test_all_kinds_of_functions_may_be_handlers(world: World) -> None:
+async def test_all_kinds_of_functions_may_be_handlers(system: ActorSystem) -> None:
     class Kinds(Actor):
         started = "started"
 
@@ -285,12 +293,15 @@ def test_all_kinds_of_functions_may_be_handlers(world: World) -> None:
         def rest(self, name: str, message: Any) -> tuple[str, Any]:
             return name, message
 
-    async def body(system: ActorSystem) -> Any:
-        kinds = await system.spawn(Kinds)
-        await kinds.ask(Lock())
-        return [await kinds.ask(m) for m in (3, Enter(""), Unlock(), "ab", Lock())]
-
-    assert world.run(body) == ["started 3", "waited", 7, ["a", "b"], ("rest", Lock())]
+    kinds = await system.spawn(Kinds)
+    await kinds.ask(Lock())
+    assert [await kinds.ask(m) for m in (3, Enter(""), Unlock(), "ab", Lock())] == [
+        "started 3",
+        "waited",
+        7,
+        ["a", "b"],
+        ("rest", Lock()),
+    ]
 
 
 def test_a_method_under_handler_keeps_its_types_and_its_guard(world: World) -> None:
@@ -344,16 +355,16 @@ def test_a_method_of_another_object_is_called_on_that_object(world: World) -> No
     assert world.run(body) == ["good day ann", "good night ann"]
 
 
-def test_two_actors_of_a_class_change_apart(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        one, two = await system.spawn(Door), await system.spawn(Door)
-        await one.ask(Lock())
-        return await two.ask(Enter("ann")), type(await outcome(one.ask(Do_("1"))))
+async def test_two_actors_of_a_class_change_apart(system: ActorSystem) -> None:
+    one, two = await system.spawn(Door), await system.spawn(Door)
+    await one.ask(Lock())
+    assert (await two.ask(Enter("ann")), type(await outcome(one.ask(Do_("1"))))) == (
+        "ann is in",
+        Unhandled,
+    )
 
-    assert world.run(body) == ("ann is in", Unhandled)
 
-
-def test_unstash_all_of_the_context_puts_messages_back(world: World) -> None:
+async def test_unstash_all_of_the_context_puts_messages_back(system: ActorSystem) -> None:
     class Patient(Actor):
         @override
         def on_receive(self, message: str) -> Any:
@@ -365,19 +376,19 @@ def test_unstash_all_of_the_context_puts_messages_back(world: World) -> None:
         def ready(self, message: str) -> str:
             return f"ready for {message}"
 
-    async def body(system: ActorSystem) -> Any:
-        patient = await system.spawn(Patient)
-        asks = [asyncio.ensure_future(patient.ask(m)) for m in ("a", "b")]
-        await asyncio.sleep(1)
-        return await patient.ask("now"), [await ask for ask in asks]
-
-    assert world.run(body) == (2, ["ready for a", "ready for b"])
+    patient = await system.spawn(Patient)
+    asks = [asyncio.ensure_future(patient.ask(m)) for m in ("a", "b")]
+    await asyncio.sleep(1)
+    assert (await patient.ask("now"), [await ask for ask in asks]) == (
+        2,
+        ["ready for a", "ready for b"],
+    )
 
 
 # --- where it is refused
 
 
-def test_only_its_own_handlers_change_an_actor(world: World) -> None:
+async def test_only_its_own_handlers_change_an_actor(system: ActorSystem) -> None:
     class Other(Actor):
         @handler
         async def change(self, door: Door) -> Any:
@@ -392,12 +403,13 @@ def test_only_its_own_handlers_change_an_actor(world: World) -> None:
                 found.append(str(e.value).partition(":")[0])
             return found
 
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        other = await system.spawn(Other)
-        return await other.ask(await door.ask(Do_("self")))
-
-    assert world.run(body) == ["context.become", "context.unbecome", "context.unstash_all"]
+    door = await system.spawn(Door, "door")
+    other = await system.spawn(Other)
+    assert await other.ask(await door.ask(Do_("self"))) == [
+        "context.become",
+        "context.unbecome",
+        "context.unstash_all",
+    ]
 
 
 @pytest.mark.parametrize("change", ["become", "unbecome"])

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from worlds import World
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
@@ -63,58 +62,55 @@ def callbacks_of(token: Any) -> Any:
 MAILBOXES = (None, MemoryMailbox(1), MemoryMailbox(order="priority"))
 
 
-def test_a_cancelled_ask_that_waits_in_the_mailbox_is_never_handled(world: World) -> None:
+async def test_a_cancelled_ask_that_waits_in_the_mailbox_is_never_handled(
+    system: ActorSystem,
+) -> None:
     """O24: in the original, a message that is still queued is handled all the same."""
-
-    async def body(system: ActorSystem) -> None:
-        for mailbox in MAILBOXES:
-            LOG.clear()
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            first = asyncio.ensure_future(ref.ask(Job(10.0)))
-            await asyncio.sleep(1)
-            token = CancellationToken()
-            asked = [
-                asyncio.ensure_future(ref.ask(Job("coroutine"), options=under(token))),
-                asyncio.ensure_future(
-                    system.run_free(free_ask(ref, Job("program"), options=under(token)).attempt())
-                ),
-                ref.ask_nowait(Job("nowait"), options=under(token)),
-            ]
-            await asyncio.sleep(1)
-            assert not any(each.done() for each in asked if isinstance(each, asyncio.Future))
-            assert token.cancel("enough")
-            begun = asyncio.get_running_loop().time()
-            ended: list[Any] = await asyncio.gather(*asked, return_exceptions=True)
-            coroutine, program, nowait = ended
-            assert asyncio.get_running_loop().time() - begun < 1
-            for error in (coroutine, program.failure(), nowait):
-                assert type(error) is AskCancelled
-                assert error.reason == "enough"
-            assert await first == 10.0
-            assert await ref.ask(Job("end")) == "end"
-            assert LOG == [10.0, "end"]
-
-    world.run(body)
+    for mailbox in MAILBOXES:
+        LOG.clear()
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        first = asyncio.ensure_future(ref.ask(Job(10.0)))
+        await asyncio.sleep(1)
+        token = CancellationToken()
+        asked = [
+            asyncio.ensure_future(ref.ask(Job("coroutine"), options=under(token))),
+            asyncio.ensure_future(
+                system.run_free(free_ask(ref, Job("program"), options=under(token)).attempt())
+            ),
+            ref.ask_nowait(Job("nowait"), options=under(token)),
+        ]
+        await asyncio.sleep(1)
+        assert not any(each.done() for each in asked if isinstance(each, asyncio.Future))
+        assert token.cancel("enough")
+        begun = asyncio.get_running_loop().time()
+        ended: list[Any] = await asyncio.gather(*asked, return_exceptions=True)
+        coroutine, program, nowait = ended
+        assert asyncio.get_running_loop().time() - begun < 1
+        for error in (coroutine, program.failure(), nowait):
+            assert type(error) is AskCancelled
+            assert error.reason == "enough"
+        assert await first == 10.0
+        assert await ref.ask(Job("end")) == "end"
+        assert LOG == [10.0, "end"]
 
 
-def test_a_handler_that_has_begun_is_cancelled_at_once_and_its_actor_goes_on(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in MAILBOXES:
-            LOG.clear()
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            token = CancellationToken()
-            asked = asyncio.ensure_future(ref.ask(Job(10.0), options=under(token)))
-            await asyncio.sleep(1)
-            token.cancel()
-            with pytest.raises(AskCancelled):
-                await asked
-            assert await ref.ask(Job("end")) == "end"
-            assert LOG == [10.0, "cancelled", "end"]
+async def test_a_handler_that_has_begun_is_cancelled_at_once_and_its_actor_goes_on(
+    system: ActorSystem,
+) -> None:
+    for mailbox in MAILBOXES:
+        LOG.clear()
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        token = CancellationToken()
+        asked = asyncio.ensure_future(ref.ask(Job(10.0), options=under(token)))
+        await asyncio.sleep(1)
+        token.cancel()
+        with pytest.raises(AskCancelled):
+            await asked
+        assert await ref.ask(Job("end")) == "end"
+        assert LOG == [10.0, "cancelled", "end"]
 
-    world.run(body)
 
-
-def test_a_handlers_program_is_interrupted(world: World) -> None:
+async def test_a_handlers_program_is_interrupted(system: ActorSystem) -> None:
     class Programs(Actor[Any]):
         @handler(Job)
         def job(self, message: Job) -> Any:
@@ -124,91 +120,83 @@ def test_a_handlers_program_is_interrupted(world: World) -> None:
         def text(self, message: str) -> None:
             LOG.append(message)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Programs)
-        token = CancellationToken()
-        asked = asyncio.ensure_future(ref.ask(Job(10.0), options=under(token)))
-        await asyncio.sleep(1)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await asked
-        await ref.ask("end")
-        await ref.stop()
-        await ref.join()
-        assert sorted(LOG) == ["end", "finaliser"]
-
-    world.run(body)
+    ref = await system.spawn(Programs)
+    token = CancellationToken()
+    asked = asyncio.ensure_future(ref.ask(Job(10.0), options=under(token)))
+    await asyncio.sleep(1)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await asked
+    await ref.ask("end")
+    await ref.stop()
+    await ref.join()
+    assert sorted(LOG) == ["end", "finaliser"]
 
 
-def test_what_is_asked_or_told_under_a_cancelled_token_is_never_handled(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        token = CancellationToken()
-        token.cancel("too late")
-        for mailbox in MAILBOXES:
-            LOG.clear()
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            with pytest.raises(AskCancelled, match="too late"):
-                await ref.ask(Job("ask"), options=under(token))
-            with pytest.raises(AskCancelled, match="too late"):
-                await ref.ask_nowait(Job("ask"), options=under(token))
-            with pytest.raises(AskCancelled, match="too late"):
-                await system.run_free(free_ask(ref, Job("ask"), options=under(token)))
-            await ref.tell(Job("tell"), options=under(token))
-            assert await ref.ask(Job("end")) == "end"
-            assert LOG == ["end"]
-            assert [each.message for each in system.dead_letters] == [Job("tell")]
-            system.dead_letters.clear()
-
-    world.run(body)
-
-
-def test_a_told_message_that_waits_is_taken_back_and_a_dead_letter(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in MAILBOXES:
-            LOG.clear()
-            system.dead_letters.clear()
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            first = asyncio.ensure_future(ref.ask(Job(10.0)))
-            await asyncio.sleep(1)
-            token = CancellationToken()
-            await ref.tell(Job("tell"), options=under(token))
-            token.cancel()
-            await first
-            assert await ref.ask(Job("end")) == "end"
-            assert LOG == [10.0, "end"]
-            assert [each.message for each in system.dead_letters] == [Job("tell")]
-
-    world.run(body)
+async def test_what_is_asked_or_told_under_a_cancelled_token_is_never_handled(
+    system: ActorSystem,
+) -> None:
+    token = CancellationToken()
+    token.cancel("too late")
+    for mailbox in MAILBOXES:
+        LOG.clear()
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        with pytest.raises(AskCancelled, match="too late"):
+            await ref.ask(Job("ask"), options=under(token))
+        with pytest.raises(AskCancelled, match="too late"):
+            await ref.ask_nowait(Job("ask"), options=under(token))
+        with pytest.raises(AskCancelled, match="too late"):
+            await system.run_free(free_ask(ref, Job("ask"), options=under(token)))
+        await ref.tell(Job("tell"), options=under(token))
+        assert await ref.ask(Job("end")) == "end"
+        assert LOG == ["end"]
+        assert [each.message for each in system.dead_letters] == [Job("tell")]
+        system.dead_letters.clear()
 
 
-def test_a_sender_that_waits_for_room_is_released_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+async def test_a_told_message_that_waits_is_taken_back_and_a_dead_letter(
+    system: ActorSystem,
+) -> None:
+    for mailbox in MAILBOXES:
+        LOG.clear()
+        system.dead_letters.clear()
+        ref = await system.spawn(Worker, mailbox=mailbox)
         first = asyncio.ensure_future(ref.ask(Job(10.0)))
         await asyncio.sleep(1)
-        await ref.tell(Job("queued"))
         token = CancellationToken()
-        waiting = [
-            asyncio.ensure_future(ref.tell(Job("task"), options=under(token))),
-            asyncio.ensure_future(
-                system.run_free(free_tell(ref, Job("run"), options=under(token)))
-            ),
-        ]
-        await asyncio.sleep(1)
-        assert not any(each.done() for each in waiting)
+        await ref.tell(Job("tell"), options=under(token))
         token.cancel()
-        begun = asyncio.get_running_loop().time()
-        await asyncio.gather(*waiting)
-        assert asyncio.get_running_loop().time() - begun < 1
-        assert sorted(each.message.n for each in system.dead_letters) == ["run", "task"]
         await first
         assert await ref.ask(Job("end")) == "end"
-        assert LOG == [10.0, "queued", "end"]
+        assert LOG == [10.0, "end"]
+        assert [each.message for each in system.dead_letters] == [Job("tell")]
 
-    world.run(body)
+
+async def test_a_sender_that_waits_for_room_is_released_at_once(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = asyncio.ensure_future(ref.ask(Job(10.0)))
+    await asyncio.sleep(1)
+    await ref.tell(Job("queued"))
+    token = CancellationToken()
+    waiting = [
+        asyncio.ensure_future(ref.tell(Job("task"), options=under(token))),
+        asyncio.ensure_future(system.run_free(free_tell(ref, Job("run"), options=under(token)))),
+    ]
+    await asyncio.sleep(1)
+    assert not any(each.done() for each in waiting)
+    token.cancel()
+    begun = asyncio.get_running_loop().time()
+    await asyncio.gather(*waiting)
+    assert asyncio.get_running_loop().time() - begun < 1
+    assert sorted(each.message.n for each in system.dead_letters) == ["run", "task"]
+    await first
+    assert await ref.ask(Job("end")) == "end"
+    assert LOG == [10.0, "queued", "end"]
 
 
-def test_a_handler_that_cancels_its_own_token_harms_no_other_message(world: World) -> None:
+async def test_a_handler_that_cancels_its_own_token_harms_no_other_message(
+    system: ActorSystem,
+) -> None:
     class Suicidal(Actor[Any]):
         @handler(Job)
         async def job(self, message: Job) -> Any:
@@ -222,21 +210,18 @@ def test_a_handler_that_cancels_its_own_token_harms_no_other_message(world: Worl
             await asyncio.sleep(1)
             return "calm"
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Suicidal)
-        for how in ("early", "late"):
-            token = CancellationToken()
-            asked = ref.ask_nowait(Job(how), options=under(token))
-            calm = ref.ask_nowait(Job("calm"))
-            with pytest.raises(AskCancelled, match="by myself"):
-                await asked
-            assert await calm == "calm"
-            assert await ref.ask(Job("calm")) == "calm"
-
-    world.run(body)
+    ref = await system.spawn(Suicidal)
+    for how in ("early", "late"):
+        token = CancellationToken()
+        asked = ref.ask_nowait(Job(how), options=under(token))
+        calm = ref.ask_nowait(Job("calm"))
+        with pytest.raises(AskCancelled, match="by myself"):
+            await asked
+        assert await calm == "calm"
+        assert await ref.ask(Job("calm")) == "calm"
 
 
-def test_what_a_handler_asks_meanwhile_is_under_the_same_token(world: World) -> None:
+async def test_what_a_handler_asks_meanwhile_is_under_the_same_token(system: ActorSystem) -> None:
     class Asks(Actor[Any]):
         def __init__(self, target: ActorRef[Any], hands_on: bool) -> None:
             self.target = target
@@ -248,58 +233,49 @@ def test_what_a_handler_asks_meanwhile_is_under_the_same_token(world: World) -> 
             options = SendOptions(cancellation=token) if self.hands_on else None
             return await self.target.ask(message, options=options)
 
-    async def body(system: ActorSystem) -> None:
-        for hands_on in (True, False):
-            LOG.clear()
-            worker = await system.spawn(Worker)
-            asks = await system.spawn(lambda: Asks(worker, hands_on))  # noqa: B023
-            token = CancellationToken()
-            asked = asyncio.ensure_future(asks.ask(Job(10.0), options=under(token)))
-            await asyncio.sleep(1)
-            token.cancel()
-            with pytest.raises(AskCancelled):
-                await asked
-            assert await worker.ask(Job("end")) == "end"
-            assert LOG == [10.0, "cancelled", "end"]
-
-    world.run(body)
-
-
-def test_a_token_and_a_timeout_end_an_ask_whichever_comes_first(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
+    for hands_on in (True, False):
+        LOG.clear()
+        worker = await system.spawn(Worker)
+        asks = await system.spawn(lambda: Asks(worker, hands_on))  # noqa: B023
         token = CancellationToken()
-        with pytest.raises(AskTimeout):
-            await ref.ask(Job(10.0), timeout=1, options=under(token))
-        asked = asyncio.ensure_future(ref.ask(Job("queued"), timeout=50, options=under(token)))
+        asked = asyncio.ensure_future(asks.ask(Job(10.0), options=under(token)))
         await asyncio.sleep(1)
         token.cancel()
         with pytest.raises(AskCancelled):
             await asked
-        assert await ref.ask(Job("end"), timeout=50) == "end"
+        assert await worker.ask(Job("end")) == "end"
+        assert LOG == [10.0, "cancelled", "end"]
 
-    world.run(body)
+
+async def test_a_token_and_a_timeout_end_an_ask_whichever_comes_first(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    token = CancellationToken()
+    with pytest.raises(AskTimeout):
+        await ref.ask(Job(10.0), timeout=1, options=under(token))
+    asked = asyncio.ensure_future(ref.ask(Job("queued"), timeout=50, options=under(token)))
+    await asyncio.sleep(1)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await asked
+    assert await ref.ask(Job("end"), timeout=50) == "end"
 
 
-def test_a_finished_ask_leaves_nothing_on_its_token(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        token = CancellationToken()
-        for mailbox in MAILBOXES:
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            for n in range(5):
-                assert await ref.ask(Job(n), options=under(token)) == n
-                assert await ref.ask(Job(n), timeout=5, options=under(token)) == n
-                assert await system.run_free(free_ask(ref, Job(n), options=under(token))) == n
-                await ref.ask_nowait(Job(n), options=under(token))
-                await ref.tell(Job(n), options=under(token))
-            await ref.ask(Job("end"))
-            with pytest.raises(AskTimeout):
-                await ref.ask(Job(5.0), timeout=1, options=under(token))
-            await ref.stop()
-            await ref.join()
-        assert not callbacks_of(token)
-
-    world.run(body)
+async def test_a_finished_ask_leaves_nothing_on_its_token(system: ActorSystem) -> None:
+    token = CancellationToken()
+    for mailbox in MAILBOXES:
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        for n in range(5):
+            assert await ref.ask(Job(n), options=under(token)) == n
+            assert await ref.ask(Job(n), timeout=5, options=under(token)) == n
+            assert await system.run_free(free_ask(ref, Job(n), options=under(token))) == n
+            await ref.ask_nowait(Job(n), options=under(token))
+            await ref.tell(Job(n), options=under(token))
+        await ref.ask(Job("end"))
+        with pytest.raises(AskTimeout):
+            await ref.ask(Job(5.0), timeout=1, options=under(token))
+        await ref.stop()
+        await ref.join()
+    assert not callbacks_of(token)
 
 
 # ---------------------------------------------------------------- tokens alone

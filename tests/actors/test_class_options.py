@@ -94,7 +94,7 @@ def test_a_class_says_how_its_actors_run(world: World) -> None:
     assert all((thread != threading.get_ident()) == in_threads for thread, _noted in ran)
 
 
-def test_spawn_and_a_subclass_say_otherwise(world: World) -> None:
+async def test_spawn_and_a_subclass_say_otherwise(system: ActorSystem) -> None:
     class Small(Actor[str], mailbox=MemoryMailbox(1, "reject"), reentrant=False):
         @handler
         async def wait(self, _: str) -> None:
@@ -103,24 +103,21 @@ def test_spawn_and_a_subclass_say_otherwise(world: World) -> None:
     class Overlapping(Small, concurrency=9):
         """Has the mailbox of its base class."""
 
-    async def body(system: ActorSystem) -> None:
-        for kind, options, taken in (
-            (Small, {}, 2),
-            (Overlapping, {}, 10),
-            (Overlapping, {"concurrency": 1}, 2),
-            (Overlapping, {"mailbox": MemoryMailbox(2, "reject")}, 11),
-        ):
-            how: Any = options
-            ref = await system.spawn(kind, **how)
-            asks: list[asyncio.Future[Any]] = []
-            for _ in range(15):
-                asks.append(asyncio.ensure_future(ref.ask("x")))
-                await asyncio.sleep(0.01)
-            outcomes = await asyncio.gather(*asks, return_exceptions=True)
-            assert outcomes.count(None) == taken
-            assert sum(isinstance(each, MailboxFull) for each in outcomes) == 15 - taken
-
-    world.run(body)
+    for kind, options, taken in (
+        (Small, {}, 2),
+        (Overlapping, {}, 10),
+        (Overlapping, {"concurrency": 1}, 2),
+        (Overlapping, {"mailbox": MemoryMailbox(2, "reject")}, 11),
+    ):
+        how: Any = options
+        ref = await system.spawn(kind, **how)
+        asks: list[asyncio.Future[Any]] = []
+        for _ in range(15):
+            asks.append(asyncio.ensure_future(ref.ask("x")))
+            await asyncio.sleep(0.01)
+        outcomes = await asyncio.gather(*asks, return_exceptions=True)
+        assert outcomes.count(None) == taken
+        assert sum(isinstance(each, MailboxFull) for each in outcomes) == 15 - taken
 
 
 class Quick(Report, dispatcher=None, middlewares=()):
@@ -149,9 +146,8 @@ def test_wrong_options_are_refused_where_they_stand() -> None:
         new_class("Wrong", (Actor,), wrong)
 
 
-def test_a_pool_of_a_function_says_that_it_learns_the_options_too_late(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        with pytest.raises(ValueError, match=r"write pool\(Report, ...\), or give the same"):
-            await system.spawn(pool(partial(Report), 2))
-
-    world.run(body)
+async def test_a_pool_of_a_function_says_that_it_learns_the_options_too_late(
+    system: ActorSystem,
+) -> None:
+    with pytest.raises(ValueError, match=r"write pool\(Report, ...\), or give the same"):
+        await system.spawn(pool(partial(Report), 2))

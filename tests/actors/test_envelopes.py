@@ -88,94 +88,78 @@ class Passes(Actor[Any]):
         return (await message.to.ask("told"))[-1]
 
 
-def test_the_sender_is_the_actor_or_run_that_sent_it(world: World) -> None:
+async def test_the_sender_is_the_actor_or_run_that_sent_it(system: ActorSystem) -> None:
     """W40: the original has a field for the sender, and nobody sets it."""
-
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks, "looks")
-        passes = await system.spawn(Passes, "passes")
-        for how in ("ask", "program", "branches", "nowait", "tell"):
-            seen = await passes.ask(Pass(looks, how))
-            assert seen["sender"] == "/passes", how
-            assert seen["kind"] == ("tell" if how == "tell" else "ask")
-        assert (await looks.ask(Look()))["sender"] is None
-        assert (await system.run_free(free_ask(looks, Look())))["sender"].startswith("/")
-        await system.run_free(free_tell(looks, Look()).named("checkout"))
-        assert (await looks.ask("told"))[-1]["sender"] is not None
-
-    world.run(body)
+    looks = await system.spawn(Looks, "looks")
+    passes = await system.spawn(Passes, "passes")
+    for how in ("ask", "program", "branches", "nowait", "tell"):
+        seen = await passes.ask(Pass(looks, how))
+        assert seen["sender"] == "/passes", how
+        assert seen["kind"] == ("tell" if how == "tell" else "ask")
+    assert (await looks.ask(Look()))["sender"] is None
+    assert (await system.run_free(free_ask(looks, Look())))["sender"].startswith("/")
+    await system.run_free(free_tell(looks, Look()).named("checkout"))
+    assert (await looks.ask("told"))[-1]["sender"] is not None
 
 
-def test_the_sender_of_what_a_timer_tells_is_whoever_set_it(world: World) -> None:
+async def test_the_sender_of_what_a_timer_tells_is_whoever_set_it(system: ActorSystem) -> None:
     class Sets(Actor[Any]):
         @handler(Pass)
         def on_pass(self, message: Pass) -> Program[Any]:
             return schedule_once(1, message.to, Look()).then(pure(None))
 
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks)
-        sets = await system.spawn(Sets, "sets")
-        await sets.ask(Pass(looks))
-        await asyncio.sleep(2)
-        await asyncio.sleep(2)
-        assert [each["sender"] for each in await looks.ask("told")] == ["/sets"]
-
-    world.run(body)
+    looks = await system.spawn(Looks)
+    sets = await system.spawn(Sets, "sets")
+    await sets.ask(Pass(looks))
+    await asyncio.sleep(2)
+    await asyncio.sleep(2)
+    assert [each["sender"] for each in await looks.ask("told")] == ["/sets"]
 
 
-def test_a_message_carries_what_its_sender_added(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks)
-        options = SendOptions(
-            id="message 1",
-            correlation_id="order 42",
-            headers={"locale": "de", "n": 5},
-            priority=7,
-        )
-        told = looks.ask("told")
-        assert await told == []
-        for seen in (
-            await looks.ask(Look(), options=options),
-            await looks.ask_nowait(Look(), options=options),
-            await system.run_free(free_ask(looks, Look(), options=options)),
-            await system.run_free(looks.free_ask(Look(), options=options)),
-        ):
-            assert seen["id"] == "message 1"
-            assert seen["correlation"] == "order 42"
-            assert seen["headers"] == {"locale": "de", "n": 5}
-            assert seen["priority"] == 7
-        await looks.tell(Look(), options=options)
-        looks.tell_nowait(Look(), options=options)
-        await asyncio.sleep(1)
-        await system.run_free(free_tell(looks, Look(), options=options))
-        all_told = await looks.ask("told")
-        assert {each["id"] for each in all_told} == {"message 1"}
-
-    world.run(body)
+async def test_a_message_carries_what_its_sender_added(system: ActorSystem) -> None:
+    looks = await system.spawn(Looks)
+    options = SendOptions(
+        id="message 1",
+        correlation_id="order 42",
+        headers={"locale": "de", "n": 5},
+        priority=7,
+    )
+    told = looks.ask("told")
+    assert await told == []
+    for seen in (
+        await looks.ask(Look(), options=options),
+        await looks.ask_nowait(Look(), options=options),
+        await system.run_free(free_ask(looks, Look(), options=options)),
+        await system.run_free(looks.free_ask(Look(), options=options)),
+    ):
+        assert seen["id"] == "message 1"
+        assert seen["correlation"] == "order 42"
+        assert seen["headers"] == {"locale": "de", "n": 5}
+        assert seen["priority"] == 7
+    await looks.tell(Look(), options=options)
+    looks.tell_nowait(Look(), options=options)
+    await asyncio.sleep(1)
+    await system.run_free(free_tell(looks, Look(), options=options))
+    all_told = await looks.ask("told")
+    assert {each["id"] for each in all_told} == {"message 1"}
 
 
-def test_ids_differ_and_a_message_is_its_own_conversation(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks)
-        seen = [await looks.ask(Look()) for _ in range(20)]
-        assert len({each["id"] for each in seen}) == 20
-        assert all(each["correlation"] == each["id"] for each in seen)
-
-    world.run(body)
+async def test_ids_differ_and_a_message_is_its_own_conversation(system: ActorSystem) -> None:
+    looks = await system.spawn(Looks)
+    seen = [await looks.ask(Look()) for _ in range(20)]
+    assert len({each["id"] for each in seen}) == 20
+    assert all(each["correlation"] == each["id"] for each in seen)
 
 
-def test_a_conversation_goes_on_in_what_its_handlers_send(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks)
-        passes = await system.spawn(Passes)
-        options = SendOptions(correlation_id="order 42")
-        for how in ("ask", "program", "branches", "nowait", "tell"):
-            seen = await passes.ask(Pass(looks, how), options=options)
-            assert seen["correlation"] == "order 42", how
-            seen = await passes.ask(Pass(looks, how))
-            assert seen["correlation"] == seen["id"], how
-
-    world.run(body)
+async def test_a_conversation_goes_on_in_what_its_handlers_send(system: ActorSystem) -> None:
+    looks = await system.spawn(Looks)
+    passes = await system.spawn(Passes)
+    options = SendOptions(correlation_id="order 42")
+    for how in ("ask", "program", "branches", "nowait", "tell"):
+        seen = await passes.ask(Pass(looks, how), options=options)
+        assert seen["correlation"] == "order 42", how
+        seen = await passes.ask(Pass(looks, how))
+        assert seen["correlation"] == seen["id"], how
 
 
 class Large:
@@ -183,7 +167,7 @@ class Large:
 
 
 @in_one_world  # a simulation keeps a record of all replies
-def test_a_conversation_without_end_keeps_no_reply(world: World) -> None:
+async def test_a_conversation_without_end_keeps_no_reply(system: ActorSystem) -> None:
     class Ticker(Actor[Any]):
         @handler(int)
         async def tick(self, message: int) -> Any:
@@ -201,19 +185,16 @@ def test_a_conversation_without_end_keeps_no_reply(world: World) -> None:
             gc.collect()
             return sum(type(each) is Large for each in gc.get_objects())
 
-    async def body(system: ActorSystem) -> int:
-        ticker = await system.spawn(Ticker)
-        await ticker.ask(1, options=SendOptions())
-        await asyncio.sleep(5)
-        answer: int = await ticker.ask(b"")
-        await ticker.stop("now")
-        return answer
-
-    assert world.run(body) == 0
+    ticker = await system.spawn(Ticker)
+    await ticker.ask(1, options=SendOptions())
+    await asyncio.sleep(5)
+    answer: int = await ticker.ask(b"")
+    await ticker.stop("now")
+    assert answer == 0
 
 
 @in_one_of_each
-def test_a_conversation_without_end_keeps_no_envelopes(world: World) -> None:
+async def test_a_conversation_without_end_keeps_no_envelopes(system: ActorSystem) -> None:
     class Ticker(Actor[Any]):
         @handler(int)
         async def tick(self, message: int) -> None:
@@ -228,39 +209,30 @@ def test_a_conversation_without_end_keeps_no_envelopes(world: World) -> None:
             envelopes = sum(type(each) is MessageEnvelope for each in gc.get_objects())
             return envelopes < 100, self.told
 
-    async def body(system: ActorSystem) -> None:
-        ticker = await system.spawn(Ticker)
-        await ticker.tell(2000, options=SendOptions(correlation_id="without end"))
-        await asyncio.sleep(1000)
-        assert await ticker.ask("gone?") == (True, "without end")
-
-    world.run(body)
+    ticker = await system.spawn(Ticker)
+    await ticker.tell(2000, options=SendOptions(correlation_id="without end"))
+    await asyncio.sleep(1000)
+    assert await ticker.ask("gone?") == (True, "without end")
 
 
-def test_times_are_of_the_worlds_clock(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks, mailbox=MemoryMailbox(5))
-        seen = await looks.ask(Look(), timeout=5)
-        assert abs(seen["deadline"] - seen["sent"] - timedelta(seconds=5)) < timedelta(seconds=1)
-        assert (await looks.ask(Look()))["deadline"] is None
-        later = await looks.ask(Look())
-        assert later["sent"] >= seen["sent"]
-        assert seen["sent"].tzinfo is not None
-
-    world.run(body)
+async def test_times_are_of_the_worlds_clock(system: ActorSystem) -> None:
+    looks = await system.spawn(Looks, mailbox=MemoryMailbox(5))
+    seen = await looks.ask(Look(), timeout=5)
+    assert abs(seen["deadline"] - seen["sent"] - timedelta(seconds=5)) < timedelta(seconds=1)
+    assert (await looks.ask(Look()))["deadline"] is None
+    later = await looks.ask(Look())
+    assert later["sent"] >= seen["sent"]
+    assert seen["sent"].tzinfo is not None
 
 
-def test_a_deadline_reaches_what_the_handler_asks(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        looks = await system.spawn(Looks)
-        passes = await system.spawn(Passes)
-        for how in ("ask", "program", "branches", "nowait"):
-            direct = await looks.ask(Look(), timeout=5)
-            seen = await passes.ask(Pass(looks, how), timeout=5)
-            assert seen["deadline"] is not None, how
-            assert seen["deadline"] - direct["deadline"] < timedelta(seconds=5)
-
-    world.run(body)
+async def test_a_deadline_reaches_what_the_handler_asks(system: ActorSystem) -> None:
+    looks = await system.spawn(Looks)
+    passes = await system.spawn(Passes)
+    for how in ("ask", "program", "branches", "nowait"):
+        direct = await looks.ask(Look(), timeout=5)
+        seen = await passes.ask(Pass(looks, how), timeout=5)
+        assert seen["deadline"] is not None, how
+        assert seen["deadline"] - direct["deadline"] < timedelta(seconds=5)
 
 
 class Sleeper(Actor[Any]):
@@ -277,27 +249,23 @@ class Sleeper(Actor[Any]):
         return self.done
 
 
-def test_a_timed_out_ask_that_is_still_queued_is_never_handled(world: World) -> None:
+async def test_a_timed_out_ask_that_is_still_queued_is_never_handled(system: ActorSystem) -> None:
     """W12: in the original it is handled, though nobody waits any more."""
-
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Sleeper)
-        first = asyncio.ensure_future(ref.ask(5.0))
-        await asyncio.sleep(1)
-        with pytest.raises(AskTimeout):
-            await ref.ask("coroutine", timeout=1)
-        with pytest.raises(AskTimeout):
-            await ref.ask_nowait("nowait", timeout=1)
-        with pytest.raises(AskTimeout):
-            await system.run_free(free_ask(ref, "program", timeout=1))
-        await system.run_free(free_ask(ref, "deadline").timeout(0.5).attempt())
-        await first
-        assert await ref.ask("end") == ["end"]
-
-    world.run(body)
+    ref = await system.spawn(Sleeper)
+    first = asyncio.ensure_future(ref.ask(5.0))
+    await asyncio.sleep(1)
+    with pytest.raises(AskTimeout):
+        await ref.ask("coroutine", timeout=1)
+    with pytest.raises(AskTimeout):
+        await ref.ask_nowait("nowait", timeout=1)
+    with pytest.raises(AskTimeout):
+        await system.run_free(free_ask(ref, "program", timeout=1))
+    await system.run_free(free_ask(ref, "deadline").timeout(0.5).attempt())
+    await first
+    assert await ref.ask("end") == ["end"]
 
 
-def test_each_message_has_its_own_envelope_also_after_waiting(world: World) -> None:
+async def test_each_message_has_its_own_envelope_also_after_waiting(system: ActorSystem) -> None:
     class Slow(Actor[Any]):
         @handler(str)
         async def text(self, message: str) -> Any:
@@ -307,17 +275,14 @@ def test_each_message_has_its_own_envelope_also_after_waiting(world: World) -> N
             after = self.context.message
             return before is after, after.headers["word"] == message
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Slow)
-        answers = await asyncio.gather(
-            *(ref.ask(word, options=SendOptions(headers={"word": word})) for word in "abc")
-        )
-        assert answers == [(True, True)] * 3
-
-    world.run(body)
+    ref = await system.spawn(Slow)
+    answers = await asyncio.gather(
+        *(ref.ask(word, options=SendOptions(headers={"word": word})) for word in "abc")
+    )
+    assert answers == [(True, True)] * 3
 
 
-def test_a_message_set_aside_keeps_its_envelope(world: World) -> None:
+async def test_a_message_set_aside_keeps_its_envelope(system: ActorSystem) -> None:
     class Shop(Actor[Any]):
         is_open = False
 
@@ -332,14 +297,11 @@ def test_a_message_set_aside_keeps_its_envelope(world: World) -> None:
             self.is_open = True
             return unstash_all()
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Shop)
-        asked = asyncio.ensure_future(ref.ask(1, options=SendOptions(headers={"n": "one"})))
-        await asyncio.sleep(1)
-        await ref.ask("open")
-        assert await asked == "one"
-
-    world.run(body)
+    ref = await system.spawn(Shop)
+    asked = asyncio.ensure_future(ref.ask(1, options=SendOptions(headers={"n": "one"})))
+    await asyncio.sleep(1)
+    await ref.ask("open")
+    assert await asked == "one"
 
 
 def test_a_handlers_priority_counts_unless_the_sender_says_otherwise(world: World) -> None:
@@ -358,7 +320,7 @@ def test_a_handlers_priority_counts_unless_the_sender_says_otherwise(world: Worl
     assert Priority(5)
 
 
-def test_outside_of_a_message_there_is_no_envelope(world: World) -> None:
+async def test_outside_of_a_message_there_is_no_envelope(system: ActorSystem) -> None:
     class Early(Actor[Any]):
         @override
         async def on_started(self) -> None:
@@ -380,16 +342,13 @@ def test_outside_of_a_message_there_is_no_envelope(world: World) -> None:
     def kind_of(actor: Actor[Any]) -> str:
         return actor.context.message.kind
 
-    async def body(system: ActorSystem) -> None:
-        early = await system.spawn(Early)
-        assert await early.ask("hi") == "ask"
-        helped = await system.spawn(Helped)
-        with pytest.raises(RuntimeError, match="write `envelopes = True` in the class Helped"):
-            await helped.ask("hi")
-        stated = await system.spawn(Stated)
-        assert await stated.ask("hi") == "ask"
-
-    world.run(body)
+    early = await system.spawn(Early)
+    assert await early.ask("hi") == "ask"
+    helped = await system.spawn(Helped)
+    with pytest.raises(RuntimeError, match="write `envelopes = True` in the class Helped"):
+        await helped.ask("hi")
+    stated = await system.spawn(Stated)
+    assert await stated.ask("hi") == "ask"
 
 
 # ---------------------------------------------------------------- who reads
@@ -482,21 +441,18 @@ def test_headers_do_not_change_after_they_were_sent() -> None:
     assert options.headers == {"a": 1}
 
 
-def test_a_handler_cannot_change_the_headers_for_others(world: World) -> None:
+async def test_a_handler_cannot_change_the_headers_for_others(system: ActorSystem) -> None:
     class Rude(Actor[Any]):
         @handler(str)
         async def text(self, message: str) -> None:
             headers: Any = self.context.message.headers
             headers["a"] = 2
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Rude)
-        options = SendOptions(headers={"a": 1})
-        with pytest.raises(TypeError):
-            await ref.ask("hi", options=options)
-        assert options.headers == {"a": 1}
-
-    world.run(body)
+    ref = await system.spawn(Rude)
+    options = SendOptions(headers={"a": 1})
+    with pytest.raises(TypeError):
+        await ref.ask("hi", options=options)
+    assert options.headers == {"a": 1}
 
 
 @pytest.mark.parametrize(
@@ -524,20 +480,19 @@ def test_what_no_message_can_carry_is_refused_when_it_is_written(
 
 
 @in_one_world
-def test_options_of_another_kind_are_refused_where_they_are_given(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Looks)
-        wrong: Any = {"priority": 5}
-        with pytest.raises(TypeError, match="options must be"):
-            await ref.ask(Look(), options=wrong)
-        with pytest.raises(TypeError, match="options must be"):
-            await ref.tell(Look(), options=wrong)
-        with pytest.raises(TypeError, match="options must be"):
-            _ = free_ask(ref, Look(), options=wrong)
-        with pytest.raises(TypeError, match="options must be"):
-            ref.tell_nowait(Look(), wrong)
-
-    world.run(body)
+async def test_options_of_another_kind_are_refused_where_they_are_given(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Looks)
+    wrong: Any = {"priority": 5}
+    with pytest.raises(TypeError, match="options must be"):
+        await ref.ask(Look(), options=wrong)
+    with pytest.raises(TypeError, match="options must be"):
+        await ref.tell(Look(), options=wrong)
+    with pytest.raises(TypeError, match="options must be"):
+        _ = free_ask(ref, Look(), options=wrong)
+    with pytest.raises(TypeError, match="options must be"):
+        ref.tell_nowait(Look(), wrong)
 
 
 @dataclass(frozen=True)

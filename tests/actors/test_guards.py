@@ -101,15 +101,15 @@ async def outcome(ask: Any) -> Any:
         return error
 
 
-def test_the_handler_whose_guard_holds_replies_whatever_it_is(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        strict = await system.spawn(Strict)
-        asks = [asyncio.ensure_future(strict.ask(Deposit(n))) for n in (1, 2, 3, 4)]
-        await asyncio.sleep(5)
-        assert not asks[3].done()
-        return await strict.ask(Open()), [await ask for ask in asks]
-
-    assert world.run(body) == (1, ["def", "async def", "program", "unstashed"])
+async def test_the_handler_whose_guard_holds_replies_whatever_it_is(system: ActorSystem) -> None:
+    strict = await system.spawn(Strict)
+    asks = [asyncio.ensure_future(strict.ask(Deposit(n))) for n in (1, 2, 3, 4)]
+    await asyncio.sleep(5)
+    assert not asks[3].done()
+    assert (await strict.ask(Open()), [await ask for ask in asks]) == (
+        1,
+        ["def", "async def", "program", "unstashed"],
+    )
 
 
 def test_where_no_guard_holds_an_ask_is_unhandled_and_the_actor_lives_on(world: World) -> None:
@@ -217,13 +217,10 @@ def test_an_async_generator_replies_the_list_of_its_items(world: World) -> None:
     assert log == ["closed", "closed"]
 
 
-def test_an_async_generator_that_raises_fails(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        source = await system.spawn(Source)
-        error = await outcome(source.ask(Items(3)))
-        return type(error), await source.ask(Items(1))
-
-    assert world.run(body) == (Odd, [0])
+async def test_an_async_generator_that_raises_fails(system: ActorSystem) -> None:
+    source = await system.spawn(Source)
+    error = await outcome(source.ask(Items(3)))
+    assert (type(error), await source.ask(Items(1))) == (Odd, [0])
 
 
 def test_an_async_generator_is_closed_when_its_actor_is_stopped_now(world: World) -> None:

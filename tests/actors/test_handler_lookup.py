@@ -10,8 +10,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from worlds import World
-
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._message import Message
@@ -54,12 +52,9 @@ class Kitten(Cat):
     """Brings no handler of its own."""
 
 
-def test_o10_all_of_it_works_together(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        kitten = await system.spawn(Kitten)
-        return [await kitten.ask(m) for m in (Eat("fish"), Drink("milk"), Gulp("tea"), Sleep())]
-
-    assert world.run(body) == [
+async def test_o10_all_of_it_works_together(system: ActorSystem) -> None:
+    kitten = await system.spawn(Kitten)
+    assert [await kitten.ask(m) for m in (Eat("fish"), Drink("milk"), Gulp("tea"), Sleep())] == [
         "Kitten takes fish",
         "Kitten takes milk",
         "Kitten takes tea",

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from typing_extensions import override
-from worlds import World, in_one_world
+from worlds import in_one_world
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, Envelope, SendOptions
@@ -125,32 +125,28 @@ class Sends(Actor[Send]):
 
 
 @pytest.mark.parametrize("way", INSIDE)
-def test_options_arrive_by_every_way_of_sending(world: World, way: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Looks, "looks")
-        sends = await system.spawn(Sends, "sends")
-        options = SendOptions(correlation_id="c", headers={"locale": "de"}, priority=5)
-        await sends.ask(Send(ref, way, options))
-        await asyncio.sleep(1)
-        assert seen == [("c", {"locale": "de"}, 5)] * (2 if way == "context.zip" else 1)
-
-    world.run(body)
+async def test_options_arrive_by_every_way_of_sending(system: ActorSystem, way: str) -> None:
+    ref = await system.spawn(Looks, "looks")
+    sends = await system.spawn(Sends, "sends")
+    options = SendOptions(correlation_id="c", headers={"locale": "de"}, priority=5)
+    await sends.ask(Send(ref, way, options))
+    await asyncio.sleep(1)
+    assert seen == [("c", {"locale": "de"}, 5)] * (2 if way == "context.zip" else 1)
 
 
 @in_one_world
 @pytest.mark.parametrize("way", INSIDE)
-def test_what_are_no_options_is_refused_by_every_way_of_sending(world: World, way: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Looks, "looks")
-        sends = await system.spawn(Sends, "sends")
-        with pytest.raises(TypeError, match=r"options must be SendOptions\(\.\.\.\), got 5"):
-            await sends.ask(Send(ref, way, 5))
-        await asyncio.sleep(1)
-        assert seen == []
-        children = [path for path in system.actors() if path.startswith("/sends/")]
-        assert children == []
-
-    world.run(body)
+async def test_what_are_no_options_is_refused_by_every_way_of_sending(
+    system: ActorSystem, way: str
+) -> None:
+    ref = await system.spawn(Looks, "looks")
+    sends = await system.spawn(Sends, "sends")
+    with pytest.raises(TypeError, match=r"options must be SendOptions\(\.\.\.\), got 5"):
+        await sends.ask(Send(ref, way, 5))
+    await asyncio.sleep(1)
+    assert seen == []
+    children = [path for path in system.actors() if path.startswith("/sends/")]
+    assert children == []
 
 
 SEVERAL = ["context.sequence", "context.traverse", "context.race", "context.zip"]
@@ -158,15 +154,12 @@ SEVERAL = ["context.sequence", "context.traverse", "context.race", "context.zip"
 
 @in_one_world
 @pytest.mark.parametrize("way", SEVERAL)
-def test_several_messages_cannot_have_one_id(world: World, way: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Looks, "looks")
-        sends = await system.spawn(Sends, "sends")
-        with pytest.raises(ValueError, match=r"id must be unique.*correlation_id"):
-            await sends.ask(Send(ref, way, SendOptions(id="order-1")))
-        assert seen == []
-
-    world.run(body)
+async def test_several_messages_cannot_have_one_id(system: ActorSystem, way: str) -> None:
+    ref = await system.spawn(Looks, "looks")
+    sends = await system.spawn(Sends, "sends")
+    with pytest.raises(ValueError, match=r"id must be unique.*correlation_id"):
+        await sends.ask(Send(ref, way, SendOptions(id="order-1")))
+    assert seen == []
 
 
 class Slow(Actor[Look | Items]):
@@ -195,7 +188,7 @@ CANCELLED: dict[str, Callable[[Any, Any, Any], Any]] = {
 
 
 @pytest.mark.parametrize("way", CANCELLED)
-def test_a_token_takes_back_what_the_context_asks(world: World, way: str) -> None:
+async def test_a_token_takes_back_what_the_context_asks(system: ActorSystem, way: str) -> None:
     class Asks(Actor[Send]):
         @handler
         async def send(self, message: Send) -> Any:
@@ -206,14 +199,11 @@ def test_a_token_takes_back_what_the_context_asks(world: World, way: str) -> Non
             except BranchesFailed:
                 return BranchesFailed, list(self.context.children)
 
-    async def body(system: ActorSystem) -> None:
-        slow = await system.spawn(Slow, "slow")
-        asks = await system.spawn(Asks, "asks")
-        token = CancellationToken()
-        asked = asks.ask_nowait(Send(slow, way, SendOptions(cancellation=token)))
-        await asyncio.sleep(5)
-        token.cancel()
-        expected = BranchesFailed if way == "context.race" else AskCancelled
-        assert await asked == (expected, [])
-
-    world.run(body)
+    slow = await system.spawn(Slow, "slow")
+    asks = await system.spawn(Asks, "asks")
+    token = CancellationToken()
+    asked = asks.ask_nowait(Send(slow, way, SendOptions(cancellation=token)))
+    await asyncio.sleep(5)
+    token.cancel()
+    expected = BranchesFailed if way == "context.race" else AskCancelled
+    assert await asked == (expected, [])

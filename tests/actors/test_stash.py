@@ -157,15 +157,12 @@ def test_tells_are_set_aside_like_asks(world: World) -> None:
     assert log == ["ann waits", "bob waits", "ann passes", "bob passes"]
 
 
-def test_a_program_that_asks_waits_too(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        ask = asyncio.ensure_future(system.run_free(free_ask(door, Enter("ann"))))
-        await asyncio.sleep(1)
-        n = await door.ask(Open())
-        return n, await ask
-
-    assert world.run(body) == (1, "welcome ann")
+async def test_a_program_that_asks_waits_too(system: ActorSystem) -> None:
+    door = await system.spawn(Door, "door")
+    ask = asyncio.ensure_future(system.run_free(free_ask(door, Enter("ann"))))
+    await asyncio.sleep(1)
+    n = await door.ask(Open())
+    assert (n, await ask) == (1, "welcome ann")
 
 
 class Guest(Actor[Act]):
@@ -181,16 +178,13 @@ class Guest(Actor[Act]):
 
 
 @pytest.mark.parametrize("how", ["once", "slow"])
-def test_a_handler_that_asks_waits_too(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        guest = await system.spawn(lambda: Guest(door), "guest")
-        ask = asyncio.ensure_future(guest.ask(Act(how)))
-        await asyncio.sleep(5)
-        n = await door.ask(Open())
-        return n, await ask
-
-    assert world.run(body) == (1, "welcome ann!")
+async def test_a_handler_that_asks_waits_too(system: ActorSystem, how: str) -> None:
+    door = await system.spawn(Door, "door")
+    guest = await system.spawn(lambda: Guest(door), "guest")
+    ask = asyncio.ensure_future(guest.ask(Act(how)))
+    await asyncio.sleep(5)
+    n = await door.ask(Open())
+    assert (n, await ask) == (1, "welcome ann!")
 
 
 def test_what_was_set_aside_comes_before_other_mail(world: World) -> None:
@@ -209,25 +203,19 @@ def test_what_was_set_aside_comes_before_other_mail(world: World) -> None:
 
 
 @pytest.mark.parametrize("how", ["twice", "slow"])
-def test_the_rest_of_the_program_runs_and_a_second_stash_does_nothing(
-    world: World, how: str
+async def test_the_rest_of_the_program_runs_and_a_second_stash_does_nothing(
+    system: ActorSystem, how: str
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        asks = await knock(door, "ann", how=how)
-        return await door.ask(Open()), await asks[0]
-
-    assert world.run(body) == (1, "welcome ann")
+    door = await system.spawn(Door, "door")
+    asks = await knock(door, "ann", how=how)
+    assert (await door.ask(Open()), await asks[0]) == (1, "welcome ann")
 
 
-def test_an_async_handler_may_return_stash(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        asked = asyncio.ensure_future(door.ask(Act("stash by return")))
-        await asyncio.sleep(1)
-        return await door.ask(Open()), await asked
-
-    assert world.run(body) == (1, "returned")
+async def test_an_async_handler_may_return_stash(system: ActorSystem) -> None:
+    door = await system.spawn(Door, "door")
+    asked = asyncio.ensure_future(door.ask(Act("stash by return")))
+    await asyncio.sleep(1)
+    assert (await door.ask(Open()), await asked) == (1, "returned")
 
 
 def test_an_async_handler_cannot_stash_by_run_free_and_is_told_what_to_do(world: World) -> None:
@@ -251,34 +239,29 @@ def test_run_free_is_refused_also_after_a_program_that_could_stash(world: World)
     assert isinstance(world.run(body), RuntimeError)
 
 
-def test_an_async_handler_may_unstash_by_run_free(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        asks = await knock(door, "ann")
-        return await door.ask(Act("unstash by run_free")), await asks[0]
-
-    assert world.run(body) == (1, "welcome ann")
+async def test_an_async_handler_may_unstash_by_run_free(system: ActorSystem) -> None:
+    door = await system.spawn(Door, "door")
+    asks = await knock(door, "ann")
+    assert (await door.ask(Act("unstash by run_free")), await asks[0]) == (1, "welcome ann")
 
 
-def test_the_next_message_begins_afresh(world: World) -> None:
+async def test_the_next_message_begins_afresh(system: ActorSystem) -> None:
     """The mark is of one handling: another program's answer is its reply."""
+    door = await system.spawn(Door, "door")
+    asks = await knock(door, "ann")
+    first = await door.ask(Open())
+    assert (first, await asks[0], await door.ask(Open()), await door.ask(Enter("bob"))) == (
+        1,
+        "welcome ann",
+        0,
+        "welcome bob",
+    )
 
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        asks = await knock(door, "ann")
-        first = await door.ask(Open())
-        return first, await asks[0], await door.ask(Open()), await door.ask(Enter("bob"))
 
-    assert world.run(body) == (1, "welcome ann", 0, "welcome bob")
-
-
-def test_a_declared_failure_after_stash_is_the_reply(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door = await system.spawn(Door, "door")
-        got = await system.run_free(free_ask(door, Enter("ann", "fails")).attempt())
-        return got, await door.ask(Open())
-
-    assert world.run(body) == (Failure("no entry"), 0)
+async def test_a_declared_failure_after_stash_is_the_reply(system: ActorSystem) -> None:
+    door = await system.spawn(Door, "door")
+    got = await system.run_free(free_ask(door, Enter("ann", "fails")).attempt())
+    assert (got, await door.ask(Open())) == (Failure("no entry"), 0)
 
 
 def test_a_defect_after_stash_is_the_reply_and_supervised(world: World) -> None:
@@ -448,17 +431,14 @@ class Deep(Actor[Enter]):
         return await self.following.ask(message)
 
 
-def test_it_works_however_deep_on_the_stack(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        door: ActorRef[Any] = await system.spawn(Door, "door")
-        first = door
-        for _ in range(80):
-            following = first
-            first = await system.spawn(lambda following=following: Deep(following))  # type: ignore[misc]
-        asks = await knock(first, "ann")
-        return await door.ask(Open()), await asks[0]
-
-    assert world.run(body) == (1, "welcome ann")
+async def test_it_works_however_deep_on_the_stack(system: ActorSystem) -> None:
+    door: ActorRef[Any] = await system.spawn(Door, "door")
+    first = door
+    for _ in range(80):
+        following = first
+        first = await system.spawn(lambda following=following: Deep(following))  # type: ignore[misc]
+    asks = await knock(first, "ann")
+    assert (await door.ask(Open()), await asks[0]) == (1, "welcome ann")
 
 
 # ---------------------------------------------------------------- in the simulator

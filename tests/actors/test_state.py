@@ -145,17 +145,14 @@ def test_a_state_that_is_saved_can_be_loaded_into_another_system(world: World, k
     assert world.run(loading) == (8, {"/a": {"left": 7, "right": 7}})
 
 
-def test_what_was_saved_does_not_change_any_more(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "a")
-        saved = await system.save_state()
-        await a.ask(Add(3))
-        assert saved == {"/a": {"left": 0, "right": 0}}
-        await system.load_state(saved)
-        await a.ask(Add(4))
-        assert saved == {"/a": {"left": 0, "right": 0}}
-
-    world.run(body)
+async def test_what_was_saved_does_not_change_any_more(system: ActorSystem) -> None:
+    a = await system.spawn(Account, "a")
+    saved = await system.save_state()
+    await a.ask(Add(3))
+    assert saved == {"/a": {"left": 0, "right": 0}}
+    await system.load_state(saved)
+    await a.ask(Add(4))
+    assert saved == {"/a": {"left": 0, "right": 0}}
 
 
 def test_parents_come_before_their_children(world: World) -> None:
@@ -171,46 +168,37 @@ def test_parents_come_before_their_children(world: World) -> None:
     assert world.run(body) == ["/z", "/z/child", "/a", "/a/child"] == log
 
 
-def test_an_empty_system_has_no_states(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.load_state({})
-        return await system.save_state(), await ActorSystem("other").save_state()
-
-    assert world.run(body) == ({}, {})
+async def test_an_empty_system_has_no_states(system: ActorSystem) -> None:
+    await system.load_state({})
+    assert (await system.save_state(), await ActorSystem("other").save_state()) == ({}, {})
 
 
-def test_unknown_paths_fail_before_anything_is_loaded(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "account")
-        states = {"/account": {"left": 1, "right": 1}, "/acount": 1, "/sim/zebra": 2}
-        with pytest.raises(UnknownActors) as caught:
-            await system.load_state(states)
-        error = caught.value
-        assert isinstance(error, ActorNotFound)
-        assert error.unknown == {"/acount": ("/account",), "/sim/zebra": ()}
-        assert str(error) == (
-            "no actor at '/acount' (did you mean /account?), '/sim/zebra', so no state was "
-            'loaded; spawn the actors first, or leave them out with unknown="skip"'
-        )
-        again = pickle.loads(pickle.dumps(error))
-        assert (str(again), again.path, again.nearest) == (str(error), "/acount", ("/account",))
-        assert log == []
-        await system.load_state(states, unknown="skip")
-        return await a.ask(Add(1))
-
-    assert world.run(body) == 2
+async def test_unknown_paths_fail_before_anything_is_loaded(system: ActorSystem) -> None:
+    a = await system.spawn(Account, "account")
+    states = {"/account": {"left": 1, "right": 1}, "/acount": 1, "/sim/zebra": 2}
+    with pytest.raises(UnknownActors) as caught:
+        await system.load_state(states)
+    error = caught.value
+    assert isinstance(error, ActorNotFound)
+    assert error.unknown == {"/acount": ("/account",), "/sim/zebra": ()}
+    assert str(error) == (
+        "no actor at '/acount' (did you mean /account?), '/sim/zebra', so no state was "
+        'loaded; spawn the actors first, or leave them out with unknown="skip"'
+    )
+    again = pickle.loads(pickle.dumps(error))
+    assert (str(again), again.path, again.nearest) == (str(error), "/acount", ("/account",))
+    assert log == []
+    await system.load_state(states, unknown="skip")
+    assert await a.ask(Add(1)) == 2
 
 
-def test_an_actor_that_has_stopped_is_unknown(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "a")
-        await a.stop()
-        await a.join()
-        with pytest.raises(UnknownActors, match="'/a'"):
-            await system.load_state({"/a": {}})
-        return await system.save_state()
-
-    assert world.run(body) == {}
+async def test_an_actor_that_has_stopped_is_unknown(system: ActorSystem) -> None:
+    a = await system.spawn(Account, "a")
+    await a.stop()
+    await a.join()
+    with pytest.raises(UnknownActors, match="'/a'"):
+        await system.load_state({"/a": {}})
+    assert await system.save_state() == {}
 
 
 def test_a_load_that_fails_says_which_actor_and_is_supervised(world: World, kind: Any) -> None:
@@ -226,7 +214,9 @@ def test_a_load_that_fails_says_which_actor_and_is_supervised(world: World, kind
     assert log == ["/a", "/b"]
 
 
-def test_a_save_that_fails_says_which_actor_and_the_actor_lives_on(world: World) -> None:
+async def test_a_save_that_fails_says_which_actor_and_the_actor_lives_on(
+    system: ActorSystem,
+) -> None:
     class Shy(Account):
         @override
         def save_state(self) -> Any:
@@ -237,21 +227,18 @@ def test_a_save_that_fails_says_which_actor_and_the_actor_lives_on(world: World)
         def save_state(self) -> Any:
             return (n for n in range(3))
 
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Account, "a")
-        shy = await system.spawn(Shy, "shy")
-        await shy.ask(Add(1))
-        with pytest.raises(HandlerFailed, match="/sim/shy raised LookupError: not mine"):
-            await system.save_state()
-        counted = await shy.ask(Add(1))
-        await shy.stop()
-        await shy.join()
-        await system.spawn(Odd, "odd")
-        with pytest.raises(HandlerFailed, match="/sim/odd raised TypeError: cannot pickle"):
-            await system.save_state()
-        return counted
-
-    assert world.run(body) == 2
+    await system.spawn(Account, "a")
+    shy = await system.spawn(Shy, "shy")
+    await shy.ask(Add(1))
+    with pytest.raises(HandlerFailed, match="/sim/shy raised LookupError: not mine"):
+        await system.save_state()
+    counted = await shy.ask(Add(1))
+    await shy.stop()
+    await shy.join()
+    await system.spawn(Odd, "odd")
+    with pytest.raises(HandlerFailed, match="/sim/odd raised TypeError: cannot pickle"):
+        await system.save_state()
+    assert counted == 2
 
 
 @in_one_world
@@ -301,28 +288,22 @@ def test_a_handler_must_not_wait_for_it(world: World) -> None:
     assert log == ["refused"]
 
 
-def test_an_actor_that_stops_meanwhile_is_left_out(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "a")
-        await system.spawn(Account, "b")
-        await a.tell(Add(1, 100))
-        await asyncio.sleep(1)
-        saving = asyncio.ensure_future(system.save_state())
-        await asyncio.sleep(1)
-        await a.stop("now")
-        return await saving
-
-    assert world.run(body) == {"/b": {"left": 0, "right": 0}}
+async def test_an_actor_that_stops_meanwhile_is_left_out(system: ActorSystem) -> None:
+    a = await system.spawn(Account, "a")
+    await system.spawn(Account, "b")
+    await a.tell(Add(1, 100))
+    await asyncio.sleep(1)
+    saving = asyncio.ensure_future(system.save_state())
+    await asyncio.sleep(1)
+    await a.stop("now")
+    assert await saving == {"/b": {"left": 0, "right": 0}}
 
 
-def test_cancelling_a_save_leaves_the_actors_alone(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Async, "a")
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(system.save_state(), 0.5)
-        return await a.ask(Add(1))
-
-    assert world.run(body) == 1
+async def test_cancelling_a_save_leaves_the_actors_alone(system: ActorSystem) -> None:
+    a = await system.spawn(Async, "a")
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(system.save_state(), 0.5)
+    assert await a.ask(Add(1)) == 1
 
 
 # ---------------------------------------------------------------- mailboxes with rules
@@ -373,39 +354,35 @@ def way(request: pytest.FixtureRequest) -> Any:
     return request.param
 
 
-def test_what_was_sent_before_is_in_it_whatever_the_mailbox(world: World, way: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "a", **way)
-        for _ in range(4):
-            await a.tell(Add(5, 10), options=SendOptions(priority=-1))
-        # Perhaps there is no room for it yet.
-        before = a.ask_nowait(Add(5, 10), options=SendOptions(priority=-1))
-        saving = asyncio.ensure_future(system.save_state())
-        await asyncio.sleep(0)
-        after = a.ask_nowait(Add(0, 1))
-        saved = await saving
-        await asyncio.gather(before, after)
-        for _ in range(3):
-            await a.tell(Add(7, 10), options=SendOptions(priority=-1))
-        await system.load_state({"/a": {"left": 100, "right": 100}})
-        return saved, await a.ask(Add(1))
-
-    assert world.run(body) == ({"/a": {"left": 25, "right": 25}}, 101)
+async def test_what_was_sent_before_is_in_it_whatever_the_mailbox(
+    system: ActorSystem, way: Any
+) -> None:
+    a = await system.spawn(Account, "a", **way)
+    for _ in range(4):
+        await a.tell(Add(5, 10), options=SendOptions(priority=-1))
+    # Perhaps there is no room for it yet.
+    before = a.ask_nowait(Add(5, 10), options=SendOptions(priority=-1))
+    saving = asyncio.ensure_future(system.save_state())
+    await asyncio.sleep(0)
+    after = a.ask_nowait(Add(0, 1))
+    saved = await saving
+    await asyncio.gather(before, after)
+    for _ in range(3):
+        await a.tell(Add(7, 10), options=SendOptions(priority=-1))
+    await system.load_state({"/a": {"left": 100, "right": 100}})
+    assert (saved, await a.ask(Add(1))) == ({"/a": {"left": 25, "right": 25}}, 101)
 
 
 @in_one_world  # in the simulator the request itself may arrive later
-def test_what_comes_later_holds_up_no_save(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Account, "a", mailbox=MemoryMailbox(order="priority"))
-        await a.tell(Add(1, 1))
-        await a.tell(Add(2, 1))
-        saving = asyncio.ensure_future(system.save_state())
-        await asyncio.sleep(0.5)
-        for _ in range(3):
-            await a.tell(Add(10, 1000), options=SendOptions(priority=-1))
-        return await saving
-
-    assert world.run(body) == {"/a": {"left": 3, "right": 3}}
+async def test_what_comes_later_holds_up_no_save(system: ActorSystem) -> None:
+    a = await system.spawn(Account, "a", mailbox=MemoryMailbox(order="priority"))
+    await a.tell(Add(1, 1))
+    await a.tell(Add(2, 1))
+    saving = asyncio.ensure_future(system.save_state())
+    await asyncio.sleep(0.5)
+    for _ in range(3):
+        await a.tell(Add(10, 1000), options=SendOptions(priority=-1))
+    assert await saving == {"/a": {"left": 3, "right": 3}}
 
 
 def test_a_save_does_not_wait_for_mail_that_nobody_will_handle(world: World) -> None:
@@ -435,25 +412,26 @@ def test_a_save_does_not_wait_for_mail_that_nobody_will_handle(world: World) -> 
     assert world.run(body) in expected
 
 
-def test_the_mail_of_a_pool_is_that_of_its_workers(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(pool(Account, 2), "p")
-        for _ in range(7):
-            await ref.tell(Add(5, 10))
-        saved = await system.save_state()
-        assert sum(state["left"] for state in saved.values()) == 35
-        for _ in range(6):
-            await ref.tell(Add(5, 10))
-        await system.load_state({"/p/1": {"left": 100, "right": 100}})
-        again = await system.save_state()
+async def test_the_mail_of_a_pool_is_that_of_its_workers(system: ActorSystem) -> None:
+    ref = await system.spawn(pool(Account, 2), "p")
+    for _ in range(7):
         await ref.tell(Add(5, 10))
-        saving = asyncio.ensure_future(system.save_state())
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        # The idle one has answered before.
-        return list(saved), again["/p/1"], len(await saving)
-
-    assert world.run(body) == (["/p/1", "/p/2"], {"left": 100, "right": 100}, 1)
+    saved = await system.save_state()
+    assert sum(state["left"] for state in saved.values()) == 35
+    for _ in range(6):
+        await ref.tell(Add(5, 10))
+    await system.load_state({"/p/1": {"left": 100, "right": 100}})
+    again = await system.save_state()
+    await ref.tell(Add(5, 10))
+    saving = asyncio.ensure_future(system.save_state())
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    # The idle one has answered before.
+    assert (list(saved), again["/p/1"], len(await saving)) == (
+        ["/p/1", "/p/2"],
+        {"left": 100, "right": 100},
+        1,
+    )
 
 
 def test_a_stop_and_a_save_wait_for_the_same_mail_in_their_order(world: World) -> None:

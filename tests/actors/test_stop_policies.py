@@ -96,15 +96,12 @@ async def ended(ref: Any, why: str) -> None:
         await ref.ask(Job("late"))
 
 
-def test_never_is_the_default_and_means_it(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        for n in range(3):
-            assert await ref.ask(Job(n)) == n
-        await asyncio.sleep(1e6)
-        assert await ref.ask(Job("still here")) == "still here"
-
-    world.run(body)
+async def test_never_is_the_default_and_means_it(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    for n in range(3):
+        assert await ref.ask(Job(n)) == n
+    await asyncio.sleep(1e6)
+    assert await ref.ask(Job("still here")) == "still here"
 
 
 def test_a_one_time_actor_replies_first_and_stops_then(world: World) -> None:
@@ -142,25 +139,24 @@ def test_a_one_time_actor_whose_message_fails_stops_and_is_not_restarted(world: 
     assert LOG == ["started", "stopped"] * 3
 
 
-def test_a_message_that_nobody_handles_counts_for_a_one_time_actor(world: World) -> None:
+async def test_a_message_that_nobody_handles_counts_for_a_one_time_actor(
+    system: ActorSystem,
+) -> None:
     class Gate(Middleware):
         @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             ctx.drop("not today")
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Once)
-        with pytest.raises(Unhandled):
-            await ref.ask("what?")
-        await ended(ref, "one message")
-        ref = await system.spawn(Once, middlewares=[Gate()])
-        await ref.tell(Job(1))
-        await ended(ref, "one message")
-
-    world.run(body)
+    ref = await system.spawn(Once)
+    with pytest.raises(Unhandled):
+        await ref.ask("what?")
+    await ended(ref, "one message")
+    ref = await system.spawn(Once, middlewares=[Gate()])
+    await ref.tell(Job(1))
+    await ended(ref, "one message")
 
 
-def test_a_message_set_aside_does_not_count(world: World) -> None:
+async def test_a_message_set_aside_does_not_count(system: ActorSystem) -> None:
     class Shy(Once):
         ready = False
 
@@ -178,31 +174,27 @@ def test_a_message_set_aside_does_not_count(world: World) -> None:
         def stop_policy(self) -> StopPolicy:
             return AfterMessage(Job(1))
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Shy)
-        first = asyncio.ensure_future(ref.ask(Job(1)))
-        await asyncio.sleep(1)
-        assert ref.is_alive
-        await ref.ask("open")
-        assert await first == 1
-        await ended(ref, "after Job")
-
-    world.run(body)
+    ref = await system.spawn(Shy)
+    first = asyncio.ensure_future(ref.ask(Job(1)))
+    await asyncio.sleep(1)
+    assert ref.is_alive
+    await ref.ask("open")
+    assert await first == 1
+    await ended(ref, "after Job")
 
 
-def test_an_actor_stops_after_the_message_that_equals_its_policys(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Last)
-        assert await ref.ask(Job("hi")) == "hi"
-        assert await ref.ask(Job("good bye")) == "good bye"
-        assert ref.is_alive
-        assert await ref.ask(Job("bye")) == "bye"
-        await ended(ref, r"its stop policy: after Job\(n='bye'\)")
-        ref = await system.spawn(Last)
-        await ref.tell(Job("bye"))
-        await ended(ref, "after Job")
-
-    world.run(body)
+async def test_an_actor_stops_after_the_message_that_equals_its_policys(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Last)
+    assert await ref.ask(Job("hi")) == "hi"
+    assert await ref.ask(Job("good bye")) == "good bye"
+    assert ref.is_alive
+    assert await ref.ask(Job("bye")) == "bye"
+    await ended(ref, r"its stop policy: after Job\(n='bye'\)")
+    ref = await system.spawn(Last)
+    await ref.tell(Job("bye"))
+    await ended(ref, "after Job")
 
 
 def test_a_comparison_that_raises_neither_fails_the_ask_nor_stops_the_actor(
@@ -235,52 +227,44 @@ def test_a_comparison_that_raises_neither_fails_the_ask_nor_stops_the_actor(
     assert "cannot compare 'hi' with the message of its stop policy" in caplog.text
 
 
-def test_an_idle_actor_stops_and_every_message_starts_the_wait_again(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (None, MemoryMailbox(5)):
-            ref = await system.spawn(Idle, mailbox=mailbox)
-            begun = asyncio.get_running_loop().time()
-            for n in range(3):
-                await asyncio.sleep(8)
-                assert await ref.ask(Job(n)) == n
-            await ref.join()
-            lived = asyncio.get_running_loop().time() - begun
-            assert lived == pytest.approx(34, abs=0.1)
-            await ended(ref, "its stop policy: idle for 10 s")
-
-    world.run(body)
-
-
-def test_the_time_of_a_handler_is_not_idle(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Idle)
+async def test_an_idle_actor_stops_and_every_message_starts_the_wait_again(
+    system: ActorSystem,
+) -> None:
+    for mailbox in (None, MemoryMailbox(5)):
+        ref = await system.spawn(Idle, mailbox=mailbox)
         begun = asyncio.get_running_loop().time()
-        assert await ref.ask(Job(35.0)) == 35.0
+        for n in range(3):
+            await asyncio.sleep(8)
+            assert await ref.ask(Job(n)) == n
         await ref.join()
-        assert asyncio.get_running_loop().time() - begun == pytest.approx(45, abs=0.1)
+        lived = asyncio.get_running_loop().time() - begun
+        assert lived == pytest.approx(34, abs=0.1)
+        await ended(ref, "its stop policy: idle for 10 s")
 
-    world.run(body)
+
+async def test_the_time_of_a_handler_is_not_idle(system: ActorSystem) -> None:
+    ref = await system.spawn(Idle)
+    begun = asyncio.get_running_loop().time()
+    assert await ref.ask(Job(35.0)) == 35.0
+    await ref.join()
+    assert asyncio.get_running_loop().time() - begun == pytest.approx(45, abs=0.1)
 
 
-def test_in_crowded_time_no_message_of_an_idle_actor_is_lost(world: World) -> None:
+async def test_in_crowded_time_no_message_of_an_idle_actor_is_lost(system: ActorSystem) -> None:
     """Timers that fire while messages are under way: each is handled, or refused."""
-
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (None, MemoryMailbox(2)):
-            handled = refused = 0
-            for _ in range(10):
-                ref = await system.spawn(Idle, mailbox=mailbox)
-                for pause in (9.999999999, 10, 10.000000001):
-                    await asyncio.sleep(pause)
-                    try:
-                        assert await ref.ask(Job(1)) == 1
-                        handled += 1
-                    except ActorStopped:
-                        refused += 1
-                await ref.join()
-            assert handled + refused == 30
-
-    world.run(body)
+    for mailbox in (None, MemoryMailbox(2)):
+        handled = refused = 0
+        for _ in range(10):
+            ref = await system.spawn(Idle, mailbox=mailbox)
+            for pause in (9.999999999, 10, 10.000000001):
+                await asyncio.sleep(pause)
+                try:
+                    assert await ref.ask(Job(1)) == 1
+                    handled += 1
+                except ActorStopped:
+                    refused += 1
+            await ref.join()
+        assert handled + refused == 30
 
 
 def test_many_idle_actors_stop_at_their_time(world: World) -> None:
@@ -311,48 +295,44 @@ def overlapping(request: pytest.FixtureRequest) -> Any:
     return make
 
 
-def test_a_one_time_actor_handles_one_message_also_where_handlers_overlap(
-    world: World, overlapping: Any
+async def test_a_one_time_actor_handles_one_message_also_where_handlers_overlap(
+    system: ActorSystem, overlapping: Any
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        what, options = overlapping(Once)
-        ref = await system.spawn(what, **options)
-        asks = [ref.ask_nowait(Job(1.0)) for _ in range(5)]
-        await ref.tell(Job("told"))
-        answers = await asyncio.gather(*asks, return_exceptions=True)
-        assert sum(answer == 1.0 for answer in answers) == 1
-        stopped = [each for each in answers if isinstance(each, ActorStopped)]
-        assert len(stopped) == 4
-        assert not any(each.delivered for each in stopped)
-        assert [letter.message for letter in system.dead_letters] == [Job("told")]
-        await ended(ref, "its stop policy: one message")
-
-    world.run(body)
+    what, options = overlapping(Once)
+    ref = await system.spawn(what, **options)
+    asks = [ref.ask_nowait(Job(1.0)) for _ in range(5)]
+    await ref.tell(Job("told"))
+    answers = await asyncio.gather(*asks, return_exceptions=True)
+    assert sum(answer == 1.0 for answer in answers) == 1
+    stopped = [each for each in answers if isinstance(each, ActorStopped)]
+    assert len(stopped) == 4
+    assert not any(each.delivered for each in stopped)
+    assert [letter.message for letter in system.dead_letters] == [Job("told")]
+    await ended(ref, "its stop policy: one message")
 
 
-def test_what_was_taken_up_before_the_last_message_ends_and_nothing_after_it_begins(
-    world: World, overlapping: Any
+async def test_what_was_taken_up_before_the_last_message_ends_and_nothing_after_it_begins(
+    system: ActorSystem, overlapping: Any
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        what, options = overlapping(Last)
-        ref = await system.spawn(what, **options)
-        before = ref.ask_nowait(Job(9.0))
-        await asyncio.sleep(1)
-        # Whoever compares equal is the last one; it takes its time.
-        last = ref.ask_nowait(Slowly("bye"))
-        await asyncio.sleep(1)
-        after = ref.ask_nowait(Job("late"))
-        answers = list(await asyncio.gather(before, last))
-        assert answers == [9.0, "bye"]
-        with pytest.raises(ActorStopped) as refused:
-            await after
-        assert not refused.value.delivered
-        await ended(ref, "after Slowly")
-
-    world.run(body)
+    what, options = overlapping(Last)
+    ref = await system.spawn(what, **options)
+    before = ref.ask_nowait(Job(9.0))
+    await asyncio.sleep(1)
+    # Whoever compares equal is the last one; it takes its time.
+    last = ref.ask_nowait(Slowly("bye"))
+    await asyncio.sleep(1)
+    after = ref.ask_nowait(Job("late"))
+    answers = list(await asyncio.gather(before, last))
+    assert answers == [9.0, "bye"]
+    with pytest.raises(ActorStopped) as refused:
+        await after
+    assert not refused.value.delivered
+    await ended(ref, "after Slowly")
 
 
-def test_a_last_message_that_is_not_handled_after_all_ends_nothing(world: World) -> None:
+async def test_a_last_message_that_is_not_handled_after_all_ends_nothing(
+    system: ActorSystem,
+) -> None:
     class Later(Once):
         ready = False
 
@@ -365,18 +345,17 @@ def test_a_last_message_that_is_not_handled_after_all_ends_nothing(world: World)
             self.ready = True
             return stash()
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Later, reentrant=True)
-        first = ref.ask_nowait(Job(1))
-        assert await ref.ask(Job(2)) == 2
-        with pytest.raises(ActorStopped):
-            await first
-        await ended(ref, "one message")
-
-    world.run(body)
+    ref = await system.spawn(Later, reentrant=True)
+    first = ref.ask_nowait(Job(1))
+    assert await ref.ask(Job(2)) == 2
+    with pytest.raises(ActorStopped):
+        await first
+    await ended(ref, "one message")
 
 
-def test_a_one_time_actor_that_asks_itself_is_a_deadlock(world: World, overlapping: Any) -> None:
+async def test_a_one_time_actor_that_asks_itself_is_a_deadlock(
+    system: ActorSystem, overlapping: Any
+) -> None:
     class Narcissus(Once):
         @override
         @handler(Job)
@@ -386,26 +365,20 @@ def test_a_one_time_actor_that_asks_itself_is_a_deadlock(world: World, overlappi
                 await front[0].ask(Job("me"))
             return "alone"
 
-    async def body(system: ActorSystem) -> Any:
-        what, options = overlapping(Narcissus)
-        ref: list[Any] = []
-        ref.append(await system.spawn(what, **options))
-        return await ref[0].ask(Job(ref))
-
-    assert world.run(body) == "alone"
+    what, options = overlapping(Narcissus)
+    ref: list[Any] = []
+    ref.append(await system.spawn(what, **options))
+    assert await ref[0].ask(Job(ref)) == "alone"
 
 
-def test_a_name_is_free_again_after_a_policy_stopped_its_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for _ in range(3):
-            ref = await system.spawn(Once, "once")
-            assert await ref.ask(Job(1)) == 1
-            await ref.join()
-
-    world.run(body)
+async def test_a_name_is_free_again_after_a_policy_stopped_its_actor(system: ActorSystem) -> None:
+    for _ in range(3):
+        ref = await system.spawn(Once, "once")
+        assert await ref.ask(Job(1)) == 1
+        await ref.join()
 
 
-def test_a_policy_stops_the_children_too(world: World) -> None:
+async def test_a_policy_stops_the_children_too(system: ActorSystem) -> None:
     class Parent(Once):
         @override
         async def on_started(self) -> None:
@@ -415,13 +388,10 @@ def test_a_policy_stops_the_children_too(world: World) -> None:
         def text(self, message: str) -> Any:
             return self.child
 
-    async def body(system: ActorSystem) -> None:
-        parent = await system.spawn(Parent)
-        child = await parent.ask("child")
-        await child.join()
-        await parent.join()
-
-    world.run(body)
+    parent = await system.spawn(Parent)
+    child = await parent.ask("child")
+    await child.join()
+    await parent.join()
 
 
 def test_a_policy_outlives_a_restart(world: World) -> None:
@@ -451,17 +421,14 @@ def test_a_stop_by_hand_comes_first(world: World, mode: Any) -> None:
 
 
 @in_one_world
-def test_what_is_no_policy_fails_the_spawn(world: World) -> None:
+async def test_what_is_no_policy_fails_the_spawn(system: ActorSystem) -> None:
     class Wrong(Worker):
         policy = "never"
 
-    async def body(system: ActorSystem) -> None:
-        says = "Wrong.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME"
-        with pytest.raises(TypeError, match=says):
-            await system.spawn(Wrong, "w")
-        await system.spawn(Worker, "w")
-
-    world.run(body)
+    says = "Wrong.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME"
+    with pytest.raises(TypeError, match=says):
+        await system.spawn(Wrong, "w")
+    await system.spawn(Worker, "w")
 
 
 def test_policies_are_values() -> None:

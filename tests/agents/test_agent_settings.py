@@ -46,18 +46,15 @@ class Lenient(Actor[str]):
         return await self.context.spawn(Careful, message)
 
 
-def test_an_agent_has_the_mailbox_that_it_was_given_w34(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        ref = await agents.spawn(Careful, "careful", mailbox=MemoryMailbox(1, "reject"))
-        first = asyncio.ensure_future(ref.ask(Task("first")))
-        await asyncio.sleep(0.5)
-        await ref.tell(Task("second"))
-        with pytest.raises(MailboxFull):
-            await ref.ask(Task("third"))
-        assert (await first).output == "first"
-
-    world.run(body)
+async def test_an_agent_has_the_mailbox_that_it_was_given_w34(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    ref = await agents.spawn(Careful, "careful", mailbox=MemoryMailbox(1, "reject"))
+    first = asyncio.ensure_future(ref.ask(Task("first")))
+    await asyncio.sleep(0.5)
+    await ref.tell(Task("second"))
+    with pytest.raises(MailboxFull):
+        await ref.ask(Task("third"))
+    assert (await first).output == "first"
 
 
 def test_an_agent_is_restarted_as_often_as_its_parent_says_w34(world: World) -> None:
@@ -76,23 +73,20 @@ def test_an_agent_is_restarted_as_often_as_its_parent_says_w34(world: World) -> 
 
 
 @in_one_world
-def test_a_class_that_only_has_an_execute_is_refused_at_once_w34(world: World) -> None:
+async def test_a_class_that_only_has_an_execute_is_refused_at_once_w34(system: ActorSystem) -> None:
     class Plain:
         async def execute(self, text: str) -> str:
             return text
 
     plain: Any = Plain
 
-    async def body(system: ActorSystem) -> None:
-        agents: Any = AgentSystem(system)
-        with pytest.raises(TypeError, match="Plain is not an agent: derive it from AgentActor"):
-            agents.run(plain, "a")
-        with pytest.raises(TypeError, match="Plain is not an agent: derive it from AgentActor"):
-            agent(plain)
-        with pytest.raises(TypeError, match=r"Plain'> must return an Actor"):
-            await agents.spawn(plain)
-
-    world.run(body)
+    agents: Any = AgentSystem(system)
+    with pytest.raises(TypeError, match="Plain is not an agent: derive it from AgentActor"):
+        agents.run(plain, "a")
+    with pytest.raises(TypeError, match="Plain is not an agent: derive it from AgentActor"):
+        agent(plain)
+    with pytest.raises(TypeError, match=r"Plain'> must return an Actor"):
+        await agents.spawn(plain)
 
 
 @pytest.mark.parametrize(
@@ -118,8 +112,8 @@ def test_a_class_with_a_wrong_setting_is_refused_when_it_is_made(
         type("Odd", (AgentActor,), {setting: value})
 
 
-def test_the_limit_of_an_agents_tasks_may_be_a_property_and_its_error_names_the_agent(
-    world: World,
+async def test_the_limit_of_an_agents_tasks_may_be_a_property_and_its_error_names_the_agent(
+    system: ActorSystem,
 ) -> None:
     class Hasty(Careful):
         @property
@@ -127,11 +121,8 @@ def test_the_limit_of_an_agents_tasks_may_be_a_property_and_its_error_names_the_
         def time_limit(self) -> float:  # type: ignore[override]  # pyright: ignore[reportIncompatibleVariableOverride]
             return 0.5
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(Timeout, match=r"^the task of Hasty did not end within 0.5 s"):
-            await AgentSystem(system).run(Hasty, "a")
-
-    world.run(body)
+    with pytest.raises(Timeout, match=r"^the task of Hasty did not end within 0.5 s"):
+        await AgentSystem(system).run(Hasty, "a")
 
 
 def test_a_card_has_the_types_that_a_class_gives_its_generic_base() -> None:

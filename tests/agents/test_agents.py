@@ -162,18 +162,15 @@ async def started(_system: ActorSystem) -> Any:
 
 
 @pytest.mark.parametrize("start", [spawned, in_a_pool, started])
-def test_an_agent_whose_task_failed_goes_on_with_its_state(
-    world: World, start: Callable[[ActorSystem], Awaitable[Any]]
+async def test_an_agent_whose_task_failed_goes_on_with_its_state(
+    system: ActorSystem, start: Callable[[ActorSystem], Awaitable[Any]]
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        agent = await start(system)
-        with pytest.raises(ValueError, match="fail"):
-            await agent.ask(Task("fail"))
-        await agent.tell(Task("fail"))
-        assert (await agent.ask(Task("a"))).output == 3
-        await agent.stop()
-
-    world.run(body)
+    agent = await start(system)
+    with pytest.raises(ValueError, match="fail"):
+        await agent.ask(Task("fail"))
+    await agent.tell(Task("fail"))
+    assert (await agent.ask(Task("a"))).output == 3
+    await agent.stop()
 
 
 def test_an_agent_is_restarted_when_another_handler_fails(world: World) -> None:
@@ -187,7 +184,9 @@ def test_an_agent_is_restarted_when_another_handler_fails(world: World) -> None:
     assert world.run(body) == [1, 1]
 
 
-def test_an_actor_that_is_no_agent_is_restarted_when_a_task_fails(world: World) -> None:
+async def test_an_actor_that_is_no_agent_is_restarted_when_a_task_fails(
+    system: ActorSystem,
+) -> None:
     class Clerk(Actor[Task[str]]):
         tasks = 0
 
@@ -198,16 +197,15 @@ def test_an_actor_that_is_no_agent_is_restarted_when_a_task_fails(world: World) 
                 raise ValueError(task.input)
             return self.tasks
 
-    async def body(system: ActorSystem) -> Any:
-        clerk = await system.spawn(Clerk)
-        with pytest.raises(ValueError, match="fail"):
-            await clerk.ask(Task("fail"))
-        return await clerk.ask(Task("a"))
-
-    assert world.run(body) == 1
+    clerk = await system.spawn(Clerk)
+    with pytest.raises(ValueError, match="fail"):
+        await clerk.ask(Task("fail"))
+    assert await clerk.ask(Task("a")) == 1
 
 
-def test_an_agent_handles_other_messages_too_and_names_what_it_takes(world: World) -> None:
+async def test_an_agent_handles_other_messages_too_and_names_what_it_takes(
+    system: ActorSystem,
+) -> None:
     class Ping(Message[str]):
         pass
 
@@ -216,39 +214,30 @@ def test_an_agent_handles_other_messages_too_and_names_what_it_takes(world: Worl
         def ping(self, message: Ping) -> str:
             return "pong"
 
-    async def body(system: ActorSystem) -> None:
-        agent: Any = await system.spawn(Both)
-        assert await agent.ask(Ping()) == "pong"
-        assert (await agent.ask(Task("a"))).output == "A"
-        with pytest.raises(Unhandled, match="Task"):
-            await agent.ask("a")
-
-    world.run(body)
+    agent: Any = await system.spawn(Both)
+    assert await agent.ask(Ping()) == "pong"
+    assert (await agent.ask(Task("a"))).output == "A"
+    with pytest.raises(Unhandled, match="Task"):
+        await agent.ask("a")
 
 
-def test_a_plain_generator_is_no_output(world: World) -> None:
+async def test_a_plain_generator_is_no_output(system: ActorSystem) -> None:
     class Forgetful(AgentActor[int, Any]):
         @override
         def execute(self, input: int) -> Any:
             yield from free_sleep(input)
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match=r"Forgetful.execute is a generator: .* @program"):
-            await AgentSystem(system).run(Forgetful, 1)
-
-    world.run(body)
+    with pytest.raises(TypeError, match=r"Forgetful.execute is a generator: .* @program"):
+        await AgentSystem(system).run(Forgetful, 1)
 
 
-def test_an_agent_without_execute_says_so(world: World) -> None:
+async def test_an_agent_without_execute_says_so(system: ActorSystem) -> None:
     class Idle(AgentActor[str, str]):
         pass
 
-    async def body(system: ActorSystem) -> None:
-        agent = await system.spawn(Idle)
-        with pytest.raises(NotImplementedError, match=r"Idle has no method execute\(self, input\)"):
-            await agent.ask(Task("a"))
-
-    world.run(body)
+    agent = await system.spawn(Idle)
+    with pytest.raises(NotImplementedError, match=r"Idle has no method execute\(self, input\)"):
+        await agent.ask(Task("a"))
 
 
 class Editor(AgentActor[str, list[str]]):
@@ -276,47 +265,41 @@ class Spreads(AgentActor[Callable[[], Any], Any]):
         return await self.context.traverse(["a", "b"], input)
 
 
-def test_an_agent_that_a_function_makes_gets_tasks_and_another_actor_gets_what_is_given(
-    world: World,
+async def test_an_agent_that_a_function_makes_gets_tasks_and_another_actor_gets_what_is_given(
+    system: ActorSystem,
 ) -> None:
     class Twice(Actor[str]):
         @handler
         def twice(self, text: str) -> str:
             return text * 2
 
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        for factory in (partial(Upper), lambda: Upper()):  # noqa: PLW0108 - a factory
-            outputs = [result.output for result in (await agents.run(Spreads, factory)).output]
-            assert outputs == ["A", "B"]
-        assert (await agents.run(Spreads, lambda: Twice())).output == ["aa", "bb"]  # noqa: PLW0108
-
-    world.run(body)
+    agents = AgentSystem(system)
+    for factory in (partial(Upper), lambda: Upper()):  # noqa: PLW0108 - a factory
+        outputs = [result.output for result in (await agents.run(Spreads, factory)).output]
+        assert outputs == ["A", "B"]
+    assert (await agents.run(Spreads, lambda: Twice())).output == ["aa", "bb"]  # noqa: PLW0108
 
 
-def test_a_run_gives_every_event_of_the_tree_and_the_result(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run = agents.run(Editor, "a", "it")
-        events = await events_of(run)
-        assert run.result == TaskResult("it", ["A", "B", "C"])
-        assert [event.sequence for event in events] == list(range(1, len(events) + 1))
-        assert {event.run_id for event in events} == {"it"}
-        assert kinds(events)[:4] == [
-            ("/it", "started"),
-            ("/it", "progress"),
-            ("/it/Upper#1", "started"),
-            ("/it/Upper#1", "completed"),
-        ]
-        assert kinds(events)[-1] == ("/it", "completed")
-        assert events[-1].data == ["A", "B", "C"]
-        assert (events[0].parent_task_id, events[0].parent_agent_path) == (None, None)
-        below = [event for event in events if event.agent_path != "/it"]
-        assert {(e.parent_task_id, e.parent_agent_path) for e in below} == {("it", "/it")}
-        assert len({event.task_id for event in below}) == 3
-        assert system.actors() == {}
-
-    world.run(body)
+async def test_a_run_gives_every_event_of_the_tree_and_the_result(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    run = agents.run(Editor, "a", "it")
+    events = await events_of(run)
+    assert run.result == TaskResult("it", ["A", "B", "C"])
+    assert [event.sequence for event in events] == list(range(1, len(events) + 1))
+    assert {event.run_id for event in events} == {"it"}
+    assert kinds(events)[:4] == [
+        ("/it", "started"),
+        ("/it", "progress"),
+        ("/it/Upper#1", "started"),
+        ("/it/Upper#1", "completed"),
+    ]
+    assert kinds(events)[-1] == ("/it", "completed")
+    assert events[-1].data == ["A", "B", "C"]
+    assert (events[0].parent_task_id, events[0].parent_agent_path) == (None, None)
+    below = [event for event in events if event.agent_path != "/it"]
+    assert {(e.parent_task_id, e.parent_agent_path) for e in below} == {("it", "/it")}
+    assert len({event.task_id for event in below}) == 3
+    assert system.actors() == {}
 
 
 class Relay(Actor[str]):
@@ -439,19 +422,16 @@ def test_awaiting_a_run_answers_its_result_alone(world: World) -> None:
     assert world.run(body).output == 8
 
 
-def test_a_run_raises_what_the_agent_raised_after_its_events(world: World) -> None:
-    async def body(system: ActorSystem) -> list[tuple[str, str]]:
-        run = AgentSystem(system).run(Bad, "no", "it")
-        seen = [await anext(run), await anext(run)]
-        with pytest.raises(ValueError, match="no"):
-            await anext(run)
-        assert repr(seen[-1].data) == "ValueError('no')"
-        with pytest.raises(RuntimeError, match="'it' has no result, because it failed"):
-            _ = run.result
-        assert system.actors() == {}
-        return kinds(seen)
-
-    assert world.run(body) == [("/it", "started"), ("/it", "failed")]
+async def test_a_run_raises_what_the_agent_raised_after_its_events(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Bad, "no", "it")
+    seen = [await anext(run), await anext(run)]
+    with pytest.raises(ValueError, match="no"):
+        await anext(run)
+    assert repr(seen[-1].data) == "ValueError('no')"
+    with pytest.raises(RuntimeError, match="'it' has no result, because it failed"):
+        _ = run.result
+    assert system.actors() == {}
+    assert kinds(seen) == [("/it", "started"), ("/it", "failed")]
 
 
 class First(AgentActor[str, str]):
@@ -466,13 +446,12 @@ class First(AgentActor[str, str]):
         return await anext(words())
 
 
-def test_a_stop_async_iteration_of_an_agent_is_no_good_end_of_its_run(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(RuntimeError, match="/it raised StopAsyncIteration"):
-            async for _ in AgentSystem(system).run(First, "", "it"):
-                pass
-
-    world.run(body)
+async def test_a_stop_async_iteration_of_an_agent_is_no_good_end_of_its_run(
+    system: ActorSystem,
+) -> None:
+    with pytest.raises(RuntimeError, match="/it raised StopAsyncIteration"):
+        async for _ in AgentSystem(system).run(First, "", "it"):
+            pass
 
 
 class Boss(AgentActor[float, float]):
@@ -483,71 +462,61 @@ class Boss(AgentActor[float, float]):
         return (await self.context.ask(Slow, Task(input))).output
 
 
-def test_an_abort_interrupts_the_whole_tree_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run, events = agents.run(Boss, 1000.0, "it"), list[TaskEvent]()
-        async for event in run:
-            events.append(event)
-            if event.agent_path == "/it/Slow#1" and event.type == "task_started":
-                assert await agents.abort("it")
-                assert log == ["interrupted"]
-        assert [event.type for event in events] == [
-            *("task_started", "task_started", "task_cancelled", "task_cancelled")
-        ]
-        assert run.result.status is TaskStatus.CANCELLED
-        assert not await agents.abort("it")
-        assert system.actors() == {}
-        assert asyncio.get_running_loop().time() < 900
-
-    world.run(body)
+async def test_an_abort_interrupts_the_whole_tree_at_once(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    run, events = agents.run(Boss, 1000.0, "it"), list[TaskEvent]()
+    async for event in run:
+        events.append(event)
+        if event.agent_path == "/it/Slow#1" and event.type == "task_started":
+            assert await agents.abort("it")
+            assert log == ["interrupted"]
+    assert [event.type for event in events] == [
+        *("task_started", "task_started", "task_cancelled", "task_cancelled")
+    ]
+    assert run.result.status is TaskStatus.CANCELLED
+    assert not await agents.abort("it")
+    assert system.actors() == {}
+    assert asyncio.get_running_loop().time() < 900
 
 
-def test_leaving_the_loop_stops_the_run_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        async for event in AgentSystem(system).run(Boss, 1000.0, "it"):
-            if event.agent_path == "/it/Slow#1":
-                break
-        for ref in system.actors().values():
-            await ref.join()
-        assert system.actors() == {}
-        assert log == ["interrupted"]
-
-    world.run(body)
+async def test_leaving_the_loop_stops_the_run_at_once(system: ActorSystem) -> None:
+    async for event in AgentSystem(system).run(Boss, 1000.0, "it"):
+        if event.agent_path == "/it/Slow#1":
+            break
+    for ref in system.actors().values():
+        await ref.join()
+    assert system.actors() == {}
+    assert log == ["interrupted"]
 
 
-def test_a_run_that_only_the_garbage_collector_finds_is_stopped_too(world: World) -> None:
+async def test_a_run_that_only_the_garbage_collector_finds_is_stopped_too(
+    system: ActorSystem,
+) -> None:
     async def begin(agents: AgentSystem) -> None:
         run: Any = agents.run(Boss, 1000.0, "it")
         run.itself = run
         while (await anext(run)).agent_path != "/it/Slow#1":
             pass
 
-    async def body(system: ActorSystem) -> None:
-        await begin(AgentSystem(system))
-        gc.collect()
-        for ref in system.actors().values():
-            await ref.join()
-        assert log == ["interrupted"]
-        assert asyncio.get_running_loop().time() < 900
-
-    world.run(body)
+    await begin(AgentSystem(system))
+    gc.collect()
+    for ref in system.actors().values():
+        await ref.join()
+    assert log == ["interrupted"]
+    assert asyncio.get_running_loop().time() < 900
 
 
-def test_the_id_of_an_aborted_run_is_free(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run = agents.run(Boss, 1000.0, "it")
-        await anext(run)
-        await run.abort()
-        again = agents.run(Slow, 1000.0, "it")
-        async for _ in run:
-            pass
-        await anext(again)
-        assert await agents.abort("it")
-        assert (await again).status is TaskStatus.CANCELLED
-
-    world.run(body)
+async def test_the_id_of_an_aborted_run_is_free(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    run = agents.run(Boss, 1000.0, "it")
+    await anext(run)
+    await run.abort()
+    again = agents.run(Slow, 1000.0, "it")
+    async for _ in run:
+        pass
+    await anext(again)
+    assert await agents.abort("it")
+    assert (await again).status is TaskStatus.CANCELLED
 
 
 def test_the_id_of_a_run_that_was_left_is_free(world: World) -> None:
@@ -563,98 +532,77 @@ def test_the_id_of_a_run_that_was_left_is_free(world: World) -> None:
     assert log == ["interrupted", "interrupted"]
 
 
-def test_an_id_is_taken_in_the_whole_actor_system(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        one, other = AgentSystem(system), AgentSystem(system)
-        run = one.run(Slow, 1000.0, "it")
-        with pytest.raises(ValueError, match="'it' belongs to another run that has not ended"):
-            _ = other.run(Slow, 1000.0, "it")
-        assert await other.abort(run.run_id)
-
-    world.run(body)
+async def test_an_id_is_taken_in_the_whole_actor_system(system: ActorSystem) -> None:
+    one, other = AgentSystem(system), AgentSystem(system)
+    run = one.run(Slow, 1000.0, "it")
+    with pytest.raises(ValueError, match="'it' belongs to another run that has not ended"):
+        _ = other.run(Slow, 1000.0, "it")
+    assert await other.abort(run.run_id)
 
 
-def test_a_run_without_an_id_gets_one_that_nobody_has(world: World) -> None:
-    async def body(system: ActorSystem) -> list[str]:
-        one, other = AgentSystem(system), AgentSystem(system)
-        await system.spawn(Slow, "run-1")
-        runs = [one.run(Slow, 1.0, "run-2"), one.run(Slow, 1.0), other.run(Slow, 1.0)]
-        return [result.task_id for result in await asyncio.gather(*runs)]
-
-    assert world.run(body) == ["run-2", "run-3", "run-4"]
+async def test_a_run_without_an_id_gets_one_that_nobody_has(system: ActorSystem) -> None:
+    one, other = AgentSystem(system), AgentSystem(system)
+    await system.spawn(Slow, "run-1")
+    runs = [one.run(Slow, 1.0, "run-2"), one.run(Slow, 1.0), other.run(Slow, 1.0)]
+    assert [result.task_id for result in await asyncio.gather(*runs)] == ["run-2", "run-3", "run-4"]
 
 
-def test_a_run_awaited_by_two_ends_for_both(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Slow, 1.0)
+async def test_a_run_awaited_by_two_ends_for_both(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Slow, 1.0)
 
-        async def wait() -> float:
-            return (await run).output
+    async def wait() -> float:
+        return (await run).output
 
-        assert list(await asyncio.gather(wait(), wait())) == [1.0, 1.0]
-        assert log == ["slept"]
-
-    world.run(body)
+    assert list(await asyncio.gather(wait(), wait())) == [1.0, 1.0]
+    assert log == ["slept"]
 
 
-def test_a_run_that_is_awaited_has_no_events(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Slow, 1.0, "it")
+async def test_a_run_that_is_awaited_has_no_events(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Slow, 1.0, "it")
 
-        async def wait() -> float:
-            return (await run).output
+    async def wait() -> float:
+        return (await run).output
 
-        waiting = asyncio.ensure_future(wait())
-        await asyncio.sleep(0.5)
-        with pytest.raises(RuntimeError, match=r"'it' is already awaited, .*; iterate over"):
-            await anext(run)
-        assert await waiting == 1.0
-        assert [event async for event in run] == []
-
-    world.run(body)
+    waiting = asyncio.ensure_future(wait())
+    await asyncio.sleep(0.5)
+    with pytest.raises(RuntimeError, match=r"'it' is already awaited, .*; iterate over"):
+        await anext(run)
+    assert await waiting == 1.0
+    assert [event async for event in run] == []
 
 
-def test_whoever_is_cancelled_ends_a_run_for_others_too(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Slow, 1000.0, "it")
+async def test_whoever_is_cancelled_ends_a_run_for_others_too(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Slow, 1000.0, "it")
 
-        async def wait() -> float:
-            return (await run).output
+    async def wait() -> float:
+        return (await run).output
 
-        first, second = asyncio.ensure_future(wait()), asyncio.ensure_future(wait())
-        await asyncio.sleep(1)
-        first.cancel()
-        with pytest.raises(RuntimeError, match=r"'it' has no result, .* ended early"):
-            await second
-        await asyncio.sleep(0.001)  # the agent hears of it
-        assert log == ["interrupted"]
-
-    world.run(body)
+    first, second = asyncio.ensure_future(wait()), asyncio.ensure_future(wait())
+    await asyncio.sleep(1)
+    first.cancel()
+    with pytest.raises(RuntimeError, match=r"'it' has no result, .* ended early"):
+        await second
+    await asyncio.sleep(0.001)  # the agent hears of it
+    assert log == ["interrupted"]
 
 
 @pytest.mark.parametrize("followed", [False, True])
-def test_a_run_has_no_limit_but_its_own(world: World, *, followed: bool) -> None:
-    async def body(system: ActorSystem) -> None:
-        system_of(system).ask_timeout = 5
-        run = AgentSystem(system).run(Slow, 1000.0)
-        if followed:
-            async for _ in run:
-                pass
-        else:
-            await run
-        assert run.result.output == 1000.0
-
-    world.run(body)
+async def test_a_run_has_no_limit_but_its_own(system: ActorSystem, *, followed: bool) -> None:
+    system_of(system).ask_timeout = 5
+    run = AgentSystem(system).run(Slow, 1000.0)
+    if followed:
+        async for _ in run:
+            pass
+    else:
+        await run
+    assert run.result.output == 1000.0
 
 
-def test_a_run_that_takes_too_long_is_interrupted(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(AskTimeout):
-            await AgentSystem(system).run(Boss, 1000.0, timeout=5)
-        assert log == ["interrupted"]
-        assert system.actors() == {}
-
-    world.run(body)
+async def test_a_run_that_takes_too_long_is_interrupted(system: ActorSystem) -> None:
+    with pytest.raises(AskTimeout):
+        await AgentSystem(system).run(Boss, 1000.0, timeout=5)
+    assert log == ["interrupted"]
+    assert system.actors() == {}
 
 
 class SlowStart(AgentActor[float, float]):
@@ -680,53 +628,41 @@ class Leaver(AgentActor[float, float]):
         return input
 
 
-def test_the_time_of_a_run_begins_with_the_start_of_its_agent(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(AskTimeout, match=r"/it did not reply .* within 5 s"):
-            await AgentSystem(system).run(SlowStart, 1.0, "it", timeout=5)
-        assert system.actors() == {}
-        assert asyncio.get_running_loop().time() < 900
-
-    world.run(body)
+async def test_the_time_of_a_run_begins_with_the_start_of_its_agent(system: ActorSystem) -> None:
+    with pytest.raises(AskTimeout, match=r"/it did not reply .* within 5 s"):
+        await AgentSystem(system).run(SlowStart, 1.0, "it", timeout=5)
+    assert system.actors() == {}
+    assert asyncio.get_running_loop().time() < 900
 
 
-def test_a_run_ends_in_time_although_a_child_is_at_work(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        assert (await AgentSystem(system).run(Leaver, 7.0, timeout=5)).output == 7.0
-        assert log == ["interrupted"]
-        assert system.actors() == {}
-
-    world.run(body)
+async def test_a_run_ends_in_time_although_a_child_is_at_work(system: ActorSystem) -> None:
+    assert (await AgentSystem(system).run(Leaver, 7.0, timeout=5)).output == 7.0
+    assert log == ["interrupted"]
+    assert system.actors() == {}
 
 
-def test_an_abort_interrupts_what_a_run_has_left_at_work(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run = agents.run(Leaver, 7.0, "it")
+async def test_an_abort_interrupts_what_a_run_has_left_at_work(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    run = agents.run(Leaver, 7.0, "it")
 
-        async def wait() -> float:
-            return (await run).output
+    async def wait() -> float:
+        return (await run).output
 
-        waiting = asyncio.ensure_future(wait())
-        await asyncio.sleep(5)
-        assert await agents.abort("it")
-        assert await waiting == 7.0
-        assert log == ["interrupted"]
-
-    world.run(body)
+    waiting = asyncio.ensure_future(wait())
+    await asyncio.sleep(5)
+    assert await agents.abort("it")
+    assert await waiting == 7.0
+    assert log == ["interrupted"]
 
 
-def test_whoever_is_cancelled_leaves_nothing_of_an_ending_run(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        async def wait() -> float:
-            return (await AgentSystem(system).run(Leaver, 7.0)).output
+async def test_whoever_is_cancelled_leaves_nothing_of_an_ending_run(system: ActorSystem) -> None:
+    async def wait() -> float:
+        return (await AgentSystem(system).run(Leaver, 7.0)).output
 
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(wait(), 5)
-        assert log == ["interrupted"]
-        assert system.actors() == {}
-
-    world.run(body)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(wait(), 5)
+    assert log == ["interrupted"]
+    assert system.actors() == {}
 
 
 class Tidy(AgentActor[float, float]):
@@ -742,42 +678,37 @@ class Tidy(AgentActor[float, float]):
         log.append("tidy")
 
 
-def test_whoever_is_cancelled_does_not_cut_short_how_an_agent_ends(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        async def wait() -> float:
-            return (await AgentSystem(system).run(Tidy, 7.0)).output
+async def test_whoever_is_cancelled_does_not_cut_short_how_an_agent_ends(
+    system: ActorSystem,
+) -> None:
+    async def wait() -> float:
+        return (await AgentSystem(system).run(Tidy, 7.0)).output
 
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(wait(), 5)
-        await asyncio.sleep(10)
-        assert log == ["tidy"]
-
-    world.run(body)
-
-
-def test_a_run_that_is_left_and_then_forgotten_lets_its_agent_end(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Tidy, 7.0)
-        async for _ in run:
-            break
-        await asyncio.sleep(1)
-        del run
-        await asyncio.sleep(20)
-        assert log == ["tidy"]
-
-    world.run(body)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(wait(), 5)
+    await asyncio.sleep(10)
+    assert log == ["tidy"]
 
 
-def test_a_run_aborted_before_it_begins_never_does(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run = agents.run(Slow, 1000.0, "it")
-        assert await agents.abort("it")
-        assert not await agents.abort("it")
-        assert (await run).status is TaskStatus.CANCELLED
-        assert log == []
+async def test_a_run_that_is_left_and_then_forgotten_lets_its_agent_end(
+    system: ActorSystem,
+) -> None:
+    run = AgentSystem(system).run(Tidy, 7.0)
+    async for _ in run:
+        break
+    await asyncio.sleep(1)
+    del run
+    await asyncio.sleep(20)
+    assert log == ["tidy"]
 
-    world.run(body)
+
+async def test_a_run_aborted_before_it_begins_never_does(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    run = agents.run(Slow, 1000.0, "it")
+    assert await agents.abort("it")
+    assert not await agents.abort("it")
+    assert (await run).status is TaskStatus.CANCELLED
+    assert log == []
 
 
 def test_a_streamed_task_ends_with_its_result(world: World) -> None:
@@ -797,18 +728,15 @@ def test_a_streamed_task_ends_with_its_result(world: World) -> None:
     ]
 
 
-def test_leaving_a_streamed_task_stops_the_producer(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agent = await system.spawn(Words, "words")
-        async for item in agent.ask_stream(Task("a " * 1000), credits=4):
-            if isinstance(item, StreamEvent) and item.event.type == "task_chunk":
-                break
-        assert (await agent.ask(Task("z"))).output == ["z"]
-        # It was some chunks ahead, and no more.
-        assert len(log) < 12
-        assert log[-3:] == ["closed", "z", "closed"]
-
-    world.run(body)
+async def test_leaving_a_streamed_task_stops_the_producer(system: ActorSystem) -> None:
+    agent = await system.spawn(Words, "words")
+    async for item in agent.ask_stream(Task("a " * 1000), credits=4):
+        if isinstance(item, StreamEvent) and item.event.type == "task_chunk":
+            break
+    assert (await agent.ask(Task("z"))).output == ["z"]
+    # It was some chunks ahead, and no more.
+    assert len(log) < 12
+    assert log[-3:] == ["closed", "z", "closed"]
 
 
 class Teller(AgentActor[int, None]):
@@ -829,17 +757,14 @@ class Chatter(AgentActor[int, None]):
             log.append(n)
 
 
-def test_many_who_tell_wait_for_one_who_reads(world: World) -> None:
-    async def body(system: ActorSystem) -> int:
-        seen = most = 0
-        async for _ in AgentSystem(system).run(Teller, 3, credits=8):
-            seen += 1
-            most = max(most, len(log) - seen)
-            await asyncio.sleep(0.01)
-        assert most <= 8
-        return seen
-
-    assert world.run(body) == 2 + 3 * 102
+async def test_many_who_tell_wait_for_one_who_reads(system: ActorSystem) -> None:
+    seen = most = 0
+    async for _ in AgentSystem(system).run(Teller, 3, credits=8):
+        seen += 1
+        most = max(most, len(log) - seen)
+        await asyncio.sleep(0.01)
+    assert most <= 8
+    assert seen == 2 + 3 * 102
 
 
 def test_the_events_of_a_stream_inside_go_to_both_who_follow(world: World) -> None:
@@ -917,7 +842,9 @@ class SlowChatter(AgentActor[int, None]):
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_what_a_run_has_left_at_work_is_followed_to_its_end(world: World, fails: bool) -> None:
+async def test_what_a_run_has_left_at_work_is_followed_to_its_end(
+    system: ActorSystem, fails: bool
+) -> None:
     class Impatient(AgentActor[int, None]):
         @override
         async def execute(self, input: int) -> None:
@@ -927,18 +854,15 @@ def test_what_a_run_has_left_at_work_is_followed_to_its_end(world: World, fails:
             if fails:
                 raise ValueError
 
-    async def body(system: ActorSystem) -> None:
-        run, seen = AgentSystem(system).run(Impatient, 1, "it", credits=4), list[TaskEvent]()
-        with pytest.raises(ValueError) if fails else nullcontext():  # noqa: PT011
-            async for event in run:
-                seen.append(event)
-        told = kinds(seen)
-        assert told[-1] == ("/it/SlowChatter#1", "cancelled" if fails else "completed")
-        assert len(seen) == (4 if fails else 104)
-        assert ("/it", "failed" if fails else "completed") in told
-        assert [event.sequence for event in seen] == list(range(1, len(seen) + 1))
-
-    world.run(body)
+    run, seen = AgentSystem(system).run(Impatient, 1, "it", credits=4), list[TaskEvent]()
+    with pytest.raises(ValueError) if fails else nullcontext():  # noqa: PT011
+        async for event in run:
+            seen.append(event)
+    told = kinds(seen)
+    assert told[-1] == ("/it/SlowChatter#1", "cancelled" if fails else "completed")
+    assert len(seen) == (4 if fails else 104)
+    assert ("/it", "failed" if fails else "completed") in told
+    assert [event.sequence for event in seen] == list(range(1, len(seen) + 1))
 
 
 class Afterthought(AgentActor[int, int]):
@@ -970,7 +894,7 @@ def test_nothing_is_told_of_a_task_after_its_end(world: World) -> None:
     assert log == ["late"]
 
 
-def test_an_agent_tries_again_and_not_for_ever(world: World) -> None:
+async def test_an_agent_tries_again_and_not_for_ever(system: ActorSystem) -> None:
     class Stubborn(AgentActor[str, str]):
         retries = exponential(1) & recurs(2)
         time_limit = 10.0
@@ -987,15 +911,12 @@ def test_an_agent_tries_again_and_not_for_ever(world: World) -> None:
                 raise ConnectionError
             return input
 
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        run = agents.run(Stubborn, "a")
-        assert [event.type for event in await events_of(run)] == ["task_started", "task_completed"]
-        assert run.result.output == "a"
-        first, second, third = log
-        assert (second - first, third - second) == pytest.approx((1, 12), abs=0.1)
-
-    world.run(body)
+    agents = AgentSystem(system)
+    run = agents.run(Stubborn, "a")
+    assert [event.type for event in await events_of(run)] == ["task_started", "task_completed"]
+    assert run.result.output == "a"
+    first, second, third = log
+    assert (second - first, third - second) == pytest.approx((1, 12), abs=0.1)
 
 
 def test_nobody_listens_to_progress_outside_of_a_run(world: World) -> None:
@@ -1007,27 +928,24 @@ def test_nobody_listens_to_progress_outside_of_a_run(world: World) -> None:
 
 
 @in_one_world
-def test_wrong_arguments_are_refused_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents: Any = AgentSystem(system)
-        with pytest.raises(TypeError, match="Relay is not an agent: derive it from AgentActor"):
-            agents.run(Relay, "a")
-        with pytest.raises(TypeError, match="instance"):
-            agents.run(Upper(), "a")
-        with pytest.raises(ValueError, match="timeout"):
-            agents.run(Upper, "a", timeout=-1)
-        with pytest.raises(ValueError, match="credits"):
-            agents.run(Upper, "a", credits=0)
-        with pytest.raises(ValueError, match="run_id"):
-            agents.run(Upper, "a", "a/b")
-        run = agents.run(Upper, "a", "it")
-        with pytest.raises(ValueError, match="'it' belongs to"):
-            agents.run(Upper, "a", "it")
-        assert (await run).output == "A"
-        assert (await agents.run(Upper, "b", "it")).output == "B"
-        assert not await agents.abort("nobody")
-
-    world.run(body)
+async def test_wrong_arguments_are_refused_at_once(system: ActorSystem) -> None:
+    agents: Any = AgentSystem(system)
+    with pytest.raises(TypeError, match="Relay is not an agent: derive it from AgentActor"):
+        agents.run(Relay, "a")
+    with pytest.raises(TypeError, match="instance"):
+        agents.run(Upper(), "a")
+    with pytest.raises(ValueError, match="timeout"):
+        agents.run(Upper, "a", timeout=-1)
+    with pytest.raises(ValueError, match="credits"):
+        agents.run(Upper, "a", credits=0)
+    with pytest.raises(ValueError, match="run_id"):
+        agents.run(Upper, "a", "a/b")
+    run = agents.run(Upper, "a", "it")
+    with pytest.raises(ValueError, match="'it' belongs to"):
+        agents.run(Upper, "a", "it")
+    assert (await run).output == "A"
+    assert (await agents.run(Upper, "b", "it")).output == "B"
+    assert not await agents.abort("nobody")
 
 
 def test_an_agent_system_needs_an_actor_system() -> None:
@@ -1042,11 +960,8 @@ def asking(agent: ActorRef[Assignment[str, str]], word: str) -> Do[str, Any]:
     return result.output
 
 
-def test_a_program_asks_an_agent_like_any_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> str:
-        return await system.run_free(asking(await system.spawn(Upper), "a"))
-
-    assert world.run(body) == "A"
+async def test_a_program_asks_an_agent_like_any_actor(system: ActorSystem) -> None:
+    assert await system.run_free(asking(await system.spawn(Upper), "a")) == "A"
 
 
 class Gate(AgentActor[int, int]):
@@ -1067,71 +982,58 @@ class Crowd(AgentActor[int, int]):
 
 
 @pytest.mark.parametrize("credits", [1, 7])
-def test_agents_that_end_together_all_find_room_for_their_events(
-    world: World,
+async def test_agents_that_end_together_all_find_room_for_their_events(
+    system: ActorSystem,
     credits: int,  # noqa: A002 - the field's word
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Crowd, 20, credits=credits)
-        ends = [event async for event in run if event.type == "task_completed"]
-        assert len(ends) == 21
-
-    world.run(body)
+    run = AgentSystem(system).run(Crowd, 20, credits=credits)
+    ends = [event async for event in run if event.type == "task_completed"]
+    assert len(ends) == 21
 
 
 @pytest.mark.parametrize("kept", ["run", "stream"])
-def test_break_stops_the_work_at_once_also_if_the_stream_is_kept(world: World, kept: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        ref = await agents.spawn(Slow, "slow")
-        items: Any = agents.run(Slow, 1000.0) if kept == "run" else ref.ask_stream(Task(1000.0))
-        async for _ in items:
-            break
-        await asyncio.sleep(1)
-        assert log == ["interrupted"]
-
-    world.run(body)
-
-
-def test_the_ends_are_told_before_the_time_is_said_to_be_over(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run, seen = AgentSystem(system).run(Boss, 1000.0, "it", timeout=5), list[str]()
-
-        async def read() -> None:
-            async for event in run:
-                seen.append(event.type)
-
-        with pytest.raises(AskTimeout, match=r"/it did not reply .* within 5 s"):
-            await read()
-        assert seen == ["task_started", "task_started", "task_cancelled", "task_cancelled"]
-
-    world.run(body)
+async def test_break_stops_the_work_at_once_also_if_the_stream_is_kept(
+    system: ActorSystem, kept: str
+) -> None:
+    agents = AgentSystem(system)
+    ref = await agents.spawn(Slow, "slow")
+    items: Any = agents.run(Slow, 1000.0) if kept == "run" else ref.ask_stream(Task(1000.0))
+    async for _ in items:
+        break
+    await asyncio.sleep(1)
+    assert log == ["interrupted"]
 
 
-def test_what_was_done_in_time_is_read_whole_however_slowly(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run, words = AgentSystem(system).run(Words, "a b c", timeout=5), list[Any]()
+async def test_the_ends_are_told_before_the_time_is_said_to_be_over(system: ActorSystem) -> None:
+    run, seen = AgentSystem(system).run(Boss, 1000.0, "it", timeout=5), list[str]()
+
+    async def read() -> None:
         async for event in run:
-            await asyncio.sleep(2)
-            if event.type == "task_chunk":
-                words.append(event.data)
-        assert words == run.result.output == ["a", "b", "c"]
+            seen.append(event.type)
 
-    world.run(body)
+    with pytest.raises(AskTimeout, match=r"/it did not reply .* within 5 s"):
+        await read()
+    assert seen == ["task_started", "task_started", "task_cancelled", "task_cancelled"]
 
 
-def test_everybody_who_awaits_a_run_hears_what_it_raised(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Bad, "no")
+async def test_what_was_done_in_time_is_read_whole_however_slowly(system: ActorSystem) -> None:
+    run, words = AgentSystem(system).run(Words, "a b c", timeout=5), list[Any]()
+    async for event in run:
+        await asyncio.sleep(2)
+        if event.type == "task_chunk":
+            words.append(event.data)
+    assert words == run.result.output == ["a", "b", "c"]
 
-        async def wait() -> None:
-            await run
 
-        errors = await asyncio.gather(wait(), wait(), return_exceptions=True)
-        later = await asyncio.gather(wait(), return_exceptions=True)
-        assert [str(error) for error in (*errors, *later)] == ["no"] * 3
+async def test_everybody_who_awaits_a_run_hears_what_it_raised(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Bad, "no")
 
-    world.run(body)
+    async def wait() -> None:
+        await run
+
+    errors = await asyncio.gather(wait(), wait(), return_exceptions=True)
+    later = await asyncio.gather(wait(), return_exceptions=True)
+    assert [str(error) for error in (*errors, *later)] == ["no"] * 3
 
 
 class Lingering(Bad):
@@ -1142,15 +1044,12 @@ class Lingering(Bad):
         await asyncio.sleep(10)
 
 
-def test_whoever_awaits_a_failed_run_while_it_ends_hears_it_too(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Lingering, "no")
+async def test_whoever_awaits_a_failed_run_while_it_ends_hears_it_too(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Lingering, "no")
 
-        async def wait(seconds: float) -> None:
-            await asyncio.sleep(seconds)
-            await run
+    async def wait(seconds: float) -> None:
+        await asyncio.sleep(seconds)
+        await run
 
-        errors = await asyncio.gather(wait(0), wait(5), return_exceptions=True)
-        assert [str(error) for error in errors] == ["no"] * 2
-
-    world.run(body)
+    errors = await asyncio.gather(wait(0), wait(5), return_exceptions=True)
+    assert [str(error) for error in errors] == ["no"] * 2

@@ -58,37 +58,33 @@ class Streaming(AgentActor[list[str], None]):
 
 
 @pytest.mark.parametrize("agent", [Impatient, Streaming])
-def test_an_agent_whose_own_ask_took_too_long_ends_as_after_any_failure(
-    world: World, agent: type[AgentActor[list[str], None]]
+async def test_an_agent_whose_own_ask_took_too_long_ends_as_after_any_failure(
+    system: ActorSystem, agent: type[AgentActor[list[str], None]]
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        log, seen = list[str](), list[tuple[str, str]]()
+    log, seen = list[str](), list[tuple[str, str]]()
 
-        async def read() -> None:
-            async for event in AgentSystem(system).run(agent, log, "it"):
-                seen.append((event.agent_path.rpartition("/")[2], event.type))
+    async def read() -> None:
+        async for event in AgentSystem(system).run(agent, log, "it"):
+            seen.append((event.agent_path.rpartition("/")[2], event.type))
 
-        with pytest.raises(AskTimeout, match="slow did not reply"):
-            await read()
-        assert log == ["ended well"]
-        assert ("slow", "task_cancelled") in seen
-
-    world.run(body)
+    with pytest.raises(AskTimeout, match="slow did not reply"):
+        await read()
+    assert log == ["ended well"]
+    assert ("slow", "task_cancelled") in seen
 
 
 @pytest.mark.parametrize("how", ["abort", "timeout"])
-def test_a_task_that_was_told_to_be_completed_has_its_result(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Slow, 1.0, credits=1, timeout=5 if how == "timeout" else None)
-        types = [(await anext(run)).type]
-        await asyncio.sleep(10)  # it has no room for another event meanwhile
-        if how == "abort":
-            await run.abort()
-        types += [event.type async for event in run]
-        assert types == ["task_started", "task_completed"]
-        assert run.result.output == 1.0
-
-    world.run(body)
+async def test_a_task_that_was_told_to_be_completed_has_its_result(
+    system: ActorSystem, how: str
+) -> None:
+    run = AgentSystem(system).run(Slow, 1.0, credits=1, timeout=5 if how == "timeout" else None)
+    types = [(await anext(run)).type]
+    await asyncio.sleep(10)  # it has no room for another event meanwhile
+    if how == "abort":
+        await run.abort()
+    types += [event.type async for event in run]
+    assert types == ["task_started", "task_completed"]
+    assert run.result.output == 1.0
 
 
 class Wrapping(AgentActor[str, str]):
@@ -111,22 +107,21 @@ def test_the_cause_of_a_failure_is_told_to_everybody_who_awaits_the_run(world: W
     assert [str(error.__cause__) for error in world.run(body)] == ["'cause'"] * 2
 
 
-def test_whoever_iterates_in_vain_does_not_stop_a_run_that_is_awaited(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Slow, 10.0)
+async def test_whoever_iterates_in_vain_does_not_stop_a_run_that_is_awaited(
+    system: ActorSystem,
+) -> None:
+    run = AgentSystem(system).run(Slow, 10.0)
 
-        async def wait() -> float:
-            return (await run).output
+    async def wait() -> float:
+        return (await run).output
 
-        async def read() -> None:
-            async for _ in run:
-                pass
+    async def read() -> None:
+        async for _ in run:
+            pass
 
-        output, error = await asyncio.gather(wait(), read(), return_exceptions=True)
-        assert output == 10.0
-        assert "without awaiting it" in str(error)
-
-    world.run(body)
+    output, error = await asyncio.gather(wait(), read(), return_exceptions=True)
+    assert output == 10.0
+    assert "without awaiting it" in str(error)
 
 
 class Echo(Actor[Any]):
@@ -137,16 +132,13 @@ class Echo(Actor[Any]):
         return message
 
 
-def test_what_no_agent_answers_is_no_result(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents = AgentSystem(system)
-        with pytest.raises(TypeError, match="must reply with a TaskResult, got Task"):
-            await agents.run(lambda: Echo(), 1)  # noqa: PLW0108 - a class would be refused at once
-        run: AgentRun[Any] = agents.run(lambda: Echo(), 1)  # noqa: PLW0108
-        with pytest.raises(TypeError, match="derive it from AgentActor"):
-            await anext(run)
-
-    world.run(body)
+async def test_what_no_agent_answers_is_no_result(system: ActorSystem) -> None:
+    agents = AgentSystem(system)
+    with pytest.raises(TypeError, match="must reply with a TaskResult, got Task"):
+        await agents.run(lambda: Echo(), 1)  # noqa: PLW0108 - a class would be refused at once
+    run: AgentRun[Any] = agents.run(lambda: Echo(), 1)  # noqa: PLW0108
+    with pytest.raises(TypeError, match="derive it from AgentActor"):
+        await anext(run)
 
 
 def test_a_run_that_no_loop_can_begin_was_wanted_all_the_same() -> None:
@@ -176,15 +168,14 @@ class Hurried(AgentActor[ActorRef[Assignment[float, float]], None]):
             await input.ask(Task(10.0), timeout=1)
 
 
-def test_a_run_does_not_wait_for_the_end_of_a_task_that_goes_on_without_it(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        slow = await system.spawn(Slow, "slow")
-        run = AgentSystem(system).run(Hurried, slow, "it")
-        seen = [(event.agent_path, event.type) async for event in run]
-        assert seen == [
-            ("/it", "task_started"),
-            ("/slow", "task_started"),
-            ("/it", "task_completed"),
-        ]
-
-    world.run(body)
+async def test_a_run_does_not_wait_for_the_end_of_a_task_that_goes_on_without_it(
+    system: ActorSystem,
+) -> None:
+    slow = await system.spawn(Slow, "slow")
+    run = AgentSystem(system).run(Hurried, slow, "it")
+    seen = [(event.agent_path, event.type) async for event in run]
+    assert seen == [
+        ("/it", "task_started"),
+        ("/slow", "task_started"),
+        ("/it", "task_completed"),
+    ]

@@ -14,8 +14,6 @@ from effactor.agents._system import AgentSystem
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from worlds import World
-
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 seen: list[Any] = []
@@ -45,41 +43,34 @@ def _nothing_seen() -> None:
     seen.clear()
 
 
-def test_a_model_gets_both_texts_and_its_answer_comes_in_chunks_and_as_a_whole(
-    world: World,
+async def test_a_model_gets_both_texts_and_its_answer_comes_in_chunks_and_as_a_whole(
+    system: ActorSystem,
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = AgentSystem(system).run(Parrot, "a b")
-        told = [(event.type, event.data) async for event in run]
-        assert told == [
-            ("task_started", "a b"),
-            ("task_chunk", "a "),
-            ("task_chunk", "b "),
-            ("task_completed", "a b "),
-        ]
-        assert seen == [ChatMessage("system", "Be a parrot."), ChatMessage("user", "a b"), "closed"]
-
-    world.run(body)
+    run = AgentSystem(system).run(Parrot, "a b")
+    told = [(event.type, event.data) async for event in run]
+    assert told == [
+        ("task_started", "a b"),
+        ("task_chunk", "a "),
+        ("task_chunk", "b "),
+        ("task_completed", "a b "),
+    ]
+    assert seen == [ChatMessage("system", "Be a parrot."), ChatMessage("user", "a b"), "closed"]
 
 
-def test_an_agent_may_have_a_model_of_its_own_and_no_system_prompt(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        result = await AgentSystem(system).run(partial(ModelAgent, Echo()), "a")
-        assert result.output == "a "
-        assert seen == [ChatMessage("user", "a"), "closed"]
+async def test_an_agent_may_have_a_model_of_its_own_and_no_system_prompt(
+    system: ActorSystem,
+) -> None:
+    result = await AgentSystem(system).run(partial(ModelAgent, Echo()), "a")
+    assert result.output == "a "
+    assert seen == [ChatMessage("user", "a"), "closed"]
 
-    world.run(body)
 
-
-def test_leaving_the_run_closes_the_answer_of_the_model(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        async with AgentSystem(system).run(Parrot, "a " * 1000, credits=2) as run:
-            async for event in run:
-                if event.type == "task_chunk":
-                    break
-        assert seen[-1] == "closed"
-
-    world.run(body)
+async def test_leaving_the_run_closes_the_answer_of_the_model(system: ActorSystem) -> None:
+    async with AgentSystem(system).run(Parrot, "a " * 1000, credits=2) as run:
+        async for event in run:
+            if event.type == "task_chunk":
+                break
+    assert seen[-1] == "closed"
 
 
 def test_what_is_no_model_is_refused_when_the_agent_is_made() -> None:

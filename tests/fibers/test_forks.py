@@ -197,7 +197,7 @@ def test_a_handle_is_a_value_that_stays_here() -> None:
 # ------------------------------------------------------------ who waits
 
 
-def test_a_fork_can_be_joined_by_another_fork_a_run_and_an_actor(world: World) -> None:
+async def test_a_fork_can_be_joined_by_another_fork_a_run_and_an_actor(system: ActorSystem) -> None:
     @dataclass(frozen=True)
     class Join(Message[str]):
         fiber: Fiber[str, Any]
@@ -209,25 +209,22 @@ def test_a_fork_can_be_joined_by_another_fork_a_run_and_an_actor(world: World) -
             answer = yield from message.fiber.join()
             return f"actor got {answer}"
 
-    async def body(system: ActorSystem) -> Any:
-        joiner = await system.spawn(Joiner)
-        handles: list[Fiber[str, Any]] = []
+    joiner = await system.spawn(Joiner)
+    handles: list[Fiber[str, Any]] = []
 
-        @program
-        def work() -> Do[list[str], Any]:
-            fiber = yield from after(5, "x").fork()
-            handles.append(fiber)
-            other = yield from fiber.join().map(lambda it: f"fork got {it}").fork()
-            asked = yield from free_ask(joiner, Join(fiber))
-            return [asked, (yield from other.join())]
+    @program
+    def work() -> Do[list[str], Any]:
+        fiber = yield from after(5, "x").fork()
+        handles.append(fiber)
+        other = yield from fiber.join().map(lambda it: f"fork got {it}").fork()
+        asked = yield from free_ask(joiner, Join(fiber))
+        return [asked, (yield from other.join())]
 
-        task = asyncio.ensure_future(system.run_free(work()))
-        await asyncio.sleep(1)
-        got = await system.run_free(handles[0].join())
-        late = await system.run_free(handles[0].join())
-        return [got, late, *(await task)]
-
-    assert world.run(body) == ["x", "x", "actor got x", "fork got x"]
+    task = asyncio.ensure_future(system.run_free(work()))
+    await asyncio.sleep(1)
+    got = await system.run_free(handles[0].join())
+    late = await system.run_free(handles[0].join())
+    assert [got, late, *(await task)] == ["x", "x", "actor got x", "fork got x"]
 
 
 def test_a_fork_that_joins_itself_or_an_ancestor_is_a_deadlock(world: World) -> None:
@@ -366,15 +363,12 @@ def test_the_scopes_of_a_fork(world: World) -> None:
     assert log == ["still running", *inner, "end of main", "end of main"]
 
 
-def test_forks_are_interrupted_together_at_the_end(world: World) -> None:
-    async def body(system: ActorSystem) -> float:
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        slow = never().ensure(free_sleep(5)).fork()
-        await system.run_free(scoped(slow.then(slow).then(slow).then(free_sleep(1))))
-        return loop.time() - began
-
-    assert world.run(body) == pytest.approx(6, abs=0.5)
+async def test_forks_are_interrupted_together_at_the_end(system: ActorSystem) -> None:
+    loop = asyncio.get_running_loop()
+    began = loop.time()
+    slow = never().ensure(free_sleep(5)).fork()
+    await system.run_free(scoped(slow.then(slow).then(slow).then(free_sleep(1))))
+    assert loop.time() - began == pytest.approx(6, abs=0.5)
 
 
 @pytest.mark.parametrize(
@@ -562,7 +556,7 @@ def test_a_fork_has_the_handlers_of_where_it_was_started(world: World) -> None:
     assert run(world, value) == Succeeded("inner fork")
 
 
-def test_a_fork_is_the_same_actor(world: World) -> None:
+async def test_a_fork_is_the_same_actor(system: ActorSystem) -> None:
     class Forker(Actor[str]):
         @handler
         @program
@@ -571,10 +565,7 @@ def test_a_fork_is_the_same_actor(world: World) -> None:
             fiber = yield from free_sleep(1).then(free_self()).fork()
             return mine == (yield from fiber.join())
 
-    async def body(system: ActorSystem) -> Any:
-        return await (await system.spawn(Forker)).ask("x")
-
-    assert world.run(body) is True
+    assert await (await system.spawn(Forker)).ask("x") is True
 
 
 class Holder(Actor[str]):

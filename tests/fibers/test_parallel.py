@@ -528,17 +528,14 @@ def test_a_losers_ask_that_is_being_handled_is_handled_to_its_end(world: World) 
     assert log == ["begin first", "decided", "end first", "begin last", "end last"]
 
 
-def test_replies_decide_a_race_and_their_order_a_gather(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        slow = await system.spawn(Worker, "slow")
-        fast = await system.spawn(Worker, "fast")
-        value = zip_(
-            race(free_ask(slow, Work("a", 5)), free_ask(fast, Work("b", 1))),
-            gather([free_ask(slow, Work("c")), free_ask(fast, Work("d"))]),
-        )
-        return await system.run_free(value)
-
-    assert world.run(body) == ("b", ["c", "d"])
+async def test_replies_decide_a_race_and_their_order_a_gather(system: ActorSystem) -> None:
+    slow = await system.spawn(Worker, "slow")
+    fast = await system.spawn(Worker, "fast")
+    value = zip_(
+        race(free_ask(slow, Work("a", 5)), free_ask(fast, Work("b", 1))),
+        gather([free_ask(slow, Work("c")), free_ask(fast, Work("d"))]),
+    )
+    assert await system.run_free(value) == ("b", ["c", "d"])
 
 
 def test_a_losers_call_is_cancelled_and_awaited(
@@ -621,16 +618,15 @@ def everything() -> Program[Any, Any]:
 ENDED = ["inner", "quorum", "race", "race 1", "race 2", "success", "traverse 1", "zip"]
 
 
-def test_cancelling_a_run_interrupts_all_branches_and_waits_for_them(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        task = asyncio.ensure_future(system.run_free(everything().exit()))
-        await asyncio.sleep(1)
-        task.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await task
-        assert sorted(log) == ENDED
-
-    world.run(body)
+async def test_cancelling_a_run_interrupts_all_branches_and_waits_for_them(
+    system: ActorSystem,
+) -> None:
+    task = asyncio.ensure_future(system.run_free(everything().exit()))
+    await asyncio.sleep(1)
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert sorted(log) == ENDED
 
 
 class RunsEverything(Actor[str]):
@@ -650,30 +646,26 @@ class AwaitsEverything(Actor[str]):
 
 
 @pytest.mark.parametrize("actor", [RunsEverything, AwaitsEverything])
-def test_stopping_an_actor_now_interrupts_the_branches_it_runs(world: World, actor: Any) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(actor)
-        ask = asyncio.ensure_future(ref.ask("go"))
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        await ref.join()
-        assert sorted(log) == ENDED
-        with pytest.raises(AskFailed):
-            await ask
+async def test_stopping_an_actor_now_interrupts_the_branches_it_runs(
+    system: ActorSystem, actor: Any
+) -> None:
+    ref = await system.spawn(actor)
+    ask = asyncio.ensure_future(ref.ask("go"))
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    await ref.join()
+    assert sorted(log) == ENDED
+    with pytest.raises(AskFailed):
+        await ask
 
-    world.run(body)
 
-
-def test_shutdown_interrupts_the_branches_of_runs(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        task = asyncio.ensure_future(system.run_free(everything()))
-        await asyncio.sleep(1)
-        await system.shutdown()
-        assert sorted(log) == ENDED
-        with pytest.raises(asyncio.CancelledError):
-            await task
-
-    world.run(body)
+async def test_shutdown_interrupts_the_branches_of_runs(system: ActorSystem) -> None:
+    task = asyncio.ensure_future(system.run_free(everything()))
+    await asyncio.sleep(1)
+    await system.shutdown()
+    assert sorted(log) == ENDED
+    with pytest.raises(asyncio.CancelledError):
+        await task
 
 
 def test_an_interrupt_while_losers_are_ending_waits_for_them(world: World) -> None:
@@ -836,14 +828,11 @@ class InBranch(Partner):
         return race(super().ask_other(), free_sleep(5).then(pure("gave up")))
 
 
-def test_an_ask_cycle_through_a_branch_is_no_deadlock(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        one, two = InBranch(), Partner()
-        first, second = await system.spawn(lambda: one, "one"), await system.spawn(lambda: two)
-        one.other, two.other = second, first
-        return await first.ask("go")
-
-    assert world.run(body) == "gave up"
+async def test_an_ask_cycle_through_a_branch_is_no_deadlock(system: ActorSystem) -> None:
+    one, two = InBranch(), Partner()
+    first, second = await system.spawn(lambda: one, "one"), await system.spawn(lambda: two)
+    one.other, two.other = second, first
+    assert await first.ask("go") == "gave up"
 
 
 # ------------------------------------------------------------ depth and size
@@ -922,11 +911,8 @@ def test_a_busy_loser_is_interrupted(world: World) -> None:
     assert log == ["cleaned"]
 
 
-def test_the_same_value_runs_again_and_twice_at_once(world: World) -> None:
+async def test_the_same_value_runs_again_and_twice_at_once(system: ActorSystem) -> None:
     value = gather([after(1, "a"), after(2, "b")])
 
-    async def body(system: ActorSystem) -> Any:
-        again = await system.run_free(zip_(value, value))
-        return again, await system.run_free(value)
-
-    assert world.run(body) == ((["a", "b"], ["a", "b"]), ["a", "b"])
+    again = await system.run_free(zip_(value, value))
+    assert (again, await system.run_free(value)) == ((["a", "b"], ["a", "b"]), ["a", "b"])

@@ -71,14 +71,11 @@ def run(world: World, value: Any) -> Any:
     return world.run(body)
 
 
-def test_the_sleep_of_a_program_takes_its_time(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        loop = asyncio.get_running_loop()
-        before = loop.time()
-        await system.run_free(free_sleep(30.0).then(free_sleep(0)).then(free_sleep(12)))
-        return loop.time() - before
-
-    assert world.run(body) == pytest.approx(42, abs=0.5)
+async def test_the_sleep_of_a_program_takes_its_time(system: ActorSystem) -> None:
+    loop = asyncio.get_running_loop()
+    before = loop.time()
+    await system.run_free(free_sleep(30.0).then(free_sleep(0)).then(free_sleep(12)))
+    assert loop.time() - before == pytest.approx(42, abs=0.5)
 
 
 def test_clock_chance_and_identity(world: World) -> None:
@@ -333,18 +330,17 @@ class AwaitsLong(RunsLong):
 
 
 @pytest.mark.parametrize("actor", [RunsLong, AwaitsLong])
-def test_killing_an_actor_interrupts_the_program_it_runs(world: World, actor: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(actor)
-        ask = asyncio.ensure_future(ref.ask("x"))
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        await ref.join()
-        assert log == ["x ended"]
-        with pytest.raises(AskFailed):
-            await ask
-
-    world.run(body)
+async def test_killing_an_actor_interrupts_the_program_it_runs(
+    system: ActorSystem, actor: Any
+) -> None:
+    ref = await system.spawn(actor)
+    ask = asyncio.ensure_future(ref.ask("x"))
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    await ref.join()
+    assert log == ["x ended"]
+    with pytest.raises(AskFailed):
+        await ask
 
 
 def test_shutdown_interrupts_runs(world: World) -> None:
@@ -544,16 +540,13 @@ def test_pipe_applies_a_function_to_the_program(world: World) -> None:
 
 
 @in_one_world
-def test_what_is_no_program_is_refused(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        with pytest.raises(TypeError, match="run_free: program must be a Program, got 3"):
-            await system.run_free(3)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        with pytest.raises(TypeError, match="call it: it is a function that returns a program"):
-            await system.run_free(test_the_same_value_runs_again_and_again)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        with pytest.raises(TypeError, match=r"functions given to bind, .* must return a Program"):
-            await system.run_free(pure(1).bind(lambda _: 3))  # type: ignore[arg-type, return-value]  # pyright: ignore[reportArgumentType, reportUnknownArgumentType]
-
-    world.run(body)
+async def test_what_is_no_program_is_refused(system: ActorSystem) -> None:
+    with pytest.raises(TypeError, match="run_free: program must be a Program, got 3"):
+        await system.run_free(3)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+    with pytest.raises(TypeError, match="call it: it is a function that returns a program"):
+        await system.run_free(test_the_same_value_runs_again_and_again)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+    with pytest.raises(TypeError, match=r"functions given to bind, .* must return a Program"):
+        await system.run_free(pure(1).bind(lambda _: 3))  # type: ignore[arg-type, return-value]  # pyright: ignore[reportArgumentType, reportUnknownArgumentType]
 
 
 def test_attempt_gives_a_result_of_returns(world: World) -> None:

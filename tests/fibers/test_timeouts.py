@@ -308,24 +308,23 @@ def test_an_interrupt_from_outside_comes_before_the_timeout(
     assert log == ["cleaned"]
 
 
-def test_stopping_an_actor_interrupts_its_limited_program(world: World, kind: str) -> None:
+async def test_stopping_an_actor_interrupts_its_limited_program(
+    system: ActorSystem, kind: str
+) -> None:
     class Runs(Actor[str]):
         @handler
         async def run(self, message: str) -> Any:
             slow = free_sleep(99).ensure(say("cleaned"))
             return await self.context.run_free(limited(kind, slow, 50))
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Runs)
-        ask = asyncio.ensure_future(ref.ask("go"))
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        await ref.join()
-        assert log == ["cleaned"]
-        with pytest.raises(AskFailed):
-            await ask
-
-    world.run(body)
+    ref = await system.spawn(Runs)
+    ask = asyncio.ensure_future(ref.ask("go"))
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    await ref.join()
+    assert log == ["cleaned"]
+    with pytest.raises(AskFailed):
+        await ask
 
 
 def test_a_busy_program_is_interrupted_in_its_next_turn(world: World, kind: str) -> None:
@@ -617,27 +616,21 @@ TIMEOUTS = [free_call(ask_in_vain).refine(AskTimeout), never().timeout(1)]
 
 
 @pytest.mark.parametrize("late", TIMEOUTS, ids=["ask", "program"])
-def test_who_recovers_from_an_os_error_means_no_timeout(world: World, late: Any) -> None:
+async def test_who_recovers_from_an_os_error_means_no_timeout(
+    system: ActorSystem, late: Any
+) -> None:
     def recovered(*errors: type[Exception]) -> Any:
         return catch(*errors)(lambda _: pure("recovered"))(late).exit()
 
-    async def body(system: ActorSystem) -> None:
-        assert isinstance(await system.run_free(recovered(OSError)), FailedWith)
-        assert isinstance(await system.run_free(recovered(OSError, ValueError)), FailedWith)
-        assert await system.run_free(recovered(TimeoutError)) == Succeeded("recovered")
-        assert await system.run_free(recovered(OSError, AskFailed, Timeout)) == Succeeded(
-            "recovered"
-        )
-
-    world.run(body)
+    assert isinstance(await system.run_free(recovered(OSError)), FailedWith)
+    assert isinstance(await system.run_free(recovered(OSError, ValueError)), FailedWith)
+    assert await system.run_free(recovered(TimeoutError)) == Succeeded("recovered")
+    assert await system.run_free(recovered(OSError, AskFailed, Timeout)) == Succeeded("recovered")
 
 
-def test_refining_os_errors_leaves_a_timeout_a_defect(world: World) -> None:
-    async def body(system: ActorSystem) -> list[type[Any]]:
-        refined = [free_call(ask_in_vain).refine(kind).exit() for kind in (OSError, TimeoutError)]
-        return [type(await system.run_free(each)) for each in refined]
-
-    assert world.run(body) == [Died, FailedWith]
+async def test_refining_os_errors_leaves_a_timeout_a_defect(system: ActorSystem) -> None:
+    refined = [free_call(ask_in_vain).refine(kind).exit() for kind in (OSError, TimeoutError)]
+    assert [type(await system.run_free(each)) for each in refined] == [Died, FailedWith]
 
 
 @pytest.mark.parametrize("error", [AskTimeout("/far", "m", 1), Timeout(1, "a program")])

@@ -96,26 +96,20 @@ def test_a_deep_flow_is_a_value(shape: str) -> None:
 
 
 @in_one_of_each
-def test_a_loop_has_thousands_of_rounds(world: World) -> None:
+async def test_a_loop_has_thousands_of_rounds(system: ActorSystem) -> None:
     def count(n: int) -> Continue[int] | Done[int]:
         return Continue(n + 1) if n < 29_999 else Done(n)
 
-    async def body(system: ActorSystem) -> int:
-        flow = loop(pure(count), max_iter=30_000)
-        return await system.run_free(flow.to_program(0))
-
-    assert world.run(body) == 29_999
+    flow = loop(pure(count), max_iter=30_000)
+    assert await system.run_free(flow.to_program(0)) == 29_999
 
 
 @in_one_of_each
-def test_a_flow_may_lead_to_itself_thousands_of_times(world: World) -> None:
+async def test_a_flow_may_lead_to_itself_thousands_of_times(system: ActorSystem) -> None:
     def onward(n: int) -> Flow[int, int]:
         return pure(add).flat_map(onward) if n < 30_000 else pure(same)
 
-    async def body(system: ActorSystem) -> int:
-        return await system.run_free(onward(0).to_program(0))
-
-    assert world.run(body) == 30_000
+    assert await system.run_free(onward(0).to_program(0)) == 30_000
 
 
 @pytest.mark.slow

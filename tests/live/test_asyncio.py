@@ -123,20 +123,17 @@ async def keeps_its_task(_self: Any) -> Any:
         (keeps_its_task, True),
     ],
 )
-def test_handlers_use_asyncio(world: World, function: Any, expected: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Runs)
-        inline = await ref.ask(function)
-        await ref.tell(function)  # the second time from the mailbox
-        mine = asyncio.current_task()
-        queued = await ref.ask(function)
-        assert asyncio.current_task() is mine
-        return inline, queued
-
-    assert world.run(body) == (expected, expected)
+async def test_handlers_use_asyncio(system: ActorSystem, function: Any, expected: Any) -> None:
+    ref = await system.spawn(Runs)
+    inline = await ref.ask(function)
+    await ref.tell(function)  # the second time from the mailbox
+    mine = asyncio.current_task()
+    queued = await ref.ask(function)
+    assert asyncio.current_task() is mine
+    assert (inline, queued) == (expected, expected)
 
 
-def test_context_variables_of_an_actor_are_its_own(world: World) -> None:
+async def test_context_variables_of_an_actor_are_its_own(system: ActorSystem) -> None:
     async def exchange(_self: Any) -> str:
         before = variable.get()
         variable.set("actor's")
@@ -144,14 +141,11 @@ def test_context_variables_of_an_actor_are_its_own(world: World) -> None:
         assert variable.get() == "actor's"
         return before
 
-    async def body(system: ActorSystem) -> Any:
-        variable.set("spawner's")
-        ref = await system.spawn(Runs)
-        first = await ref.ask(exchange)
-        assert variable.get() == "spawner's"
-        return first, await ref.ask(exchange)
-
-    assert world.run(body) == ("spawner's", "actor's")
+    variable.set("spawner's")
+    ref = await system.spawn(Runs)
+    first = await ref.ask(exchange)
+    assert variable.get() == "spawner's"
+    assert (first, await ref.ask(exchange)) == ("spawner's", "actor's")
 
 
 def test_an_asker_that_is_cancelled_leaves_the_handler_alone(world: World) -> None:
@@ -183,18 +177,15 @@ def test_an_asker_that_is_cancelled_leaves_the_handler_alone(world: World) -> No
     assert done == ["worked", "worked"]
 
 
-def test_asks_gather(world: World) -> None:
+async def test_asks_gather(system: ActorSystem) -> None:
     async def answer(_self: Any) -> int:
         await asyncio.sleep(1)
         return 7
 
-    async def body(system: ActorSystem) -> Any:
-        refs = [await system.spawn(Runs) for _ in range(5)]
-        gathered = await asyncio.gather(*[ref.ask(answer) for ref in refs])
-        futures = await asyncio.gather(*[ref.ask_nowait(answer) for ref in refs])
-        return sum(gathered) + sum(futures)
-
-    assert world.run(body) == 70
+    refs = [await system.spawn(Runs) for _ in range(5)]
+    gathered = await asyncio.gather(*[ref.ask(answer) for ref in refs])
+    futures = await asyncio.gather(*[ref.ask_nowait(answer) for ref in refs])
+    assert sum(gathered) + sum(futures) == 70
 
 
 def test_awaiting_what_is_no_future_is_an_error_in_the_handler(world: World) -> None:

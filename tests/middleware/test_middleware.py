@@ -107,45 +107,38 @@ class Echo(Actor[Say | Break | Buy]):
         return fail(KeyError("tea"))
 
 
-def test_messages_pass_from_the_first_to_the_last_and_replies_back(world: World) -> None:
+async def test_messages_pass_from_the_first_to_the_last_and_replies_back(
+    system: ActorSystem,
+) -> None:
     log: list[str] = []
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Log("a", log), Log("b", log)])
-        log.clear()
-        assert await ref.ask(Say("hi")) == ["hi"]
-        assert log == ["a> hi", "b> hi", "<b", "<a"]
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Log("a", log), Log("b", log)])
+    log.clear()
+    assert await ref.ask(Say("hi")) == ["hi"]
+    assert log == ["a> hi", "b> hi", "<b", "<a"]
 
 
-def test_a_middleware_changes_messages_and_replies(world: World) -> None:
+async def test_a_middleware_changes_messages_and_replies(system: ActorSystem) -> None:
     class Loud(Middleware):
         @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return [*await next_fn(ctx, Say(message.word.upper())), "!"]
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Loud()])
-        assert await ref.ask(Say("hi")) == ["HI", "!"]
-        assert await system.run_free(free_ask(ref, Say("ho"))) == ["HI", "HO", "!"]
-        await ref.tell(Say("tell"))
-        assert await ref.ask(Say("x")) == ["HI", "HO", "TELL", "X", "!"]
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Loud()])
+    assert await ref.ask(Say("hi")) == ["HI", "!"]
+    assert await system.run_free(free_ask(ref, Say("ho"))) == ["HI", "HO", "!"]
+    await ref.tell(Say("tell"))
+    assert await ref.ask(Say("x")) == ["HI", "HO", "TELL", "X", "!"]
 
 
-def test_a_middleware_replies_in_place_of_the_handler(world: World) -> None:
+async def test_a_middleware_replies_in_place_of_the_handler(system: ActorSystem) -> None:
     class Cached(Middleware):
         @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return ["cached"]
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Cached()])
-        assert await ref.ask(Say("hi")) == ["cached"]
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Cached()])
+    assert await ref.ask(Say("hi")) == ["cached"]
 
 
 class Gate(Middleware):
@@ -158,25 +151,22 @@ class Gate(Middleware):
         return await next_fn(ctx, message)
 
 
-def test_a_dropped_ask_fails_and_a_dropped_tell_is_a_dead_letter(world: World) -> None:
+async def test_a_dropped_ask_fails_and_a_dropped_tell_is_a_dead_letter(system: ActorSystem) -> None:
     log: list[str] = []
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Log("a", log), Gate()])
-        with pytest.raises(MessageDropped, match="not here"):
-            await ref.ask(Say("secret"))
-        with pytest.raises(MessageDropped, match="not here"):
-            await system.run_free(free_ask(ref, Say("secret")))
-        with pytest.raises(MessageDropped, match="not here"):
-            await ref.ask_nowait(Say("secret"), timeout=5)
-        await ref.tell(Say("secret"))
-        assert await ref.ask(Say("hi")) == ["hi"]
-        assert [(each.message, each.reason) for each in system.dead_letters] == [
-            (Say("secret"), "not here")
-        ]
-        assert not [each for each in log if "restart" in each]
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Log("a", log), Gate()])
+    with pytest.raises(MessageDropped, match="not here"):
+        await ref.ask(Say("secret"))
+    with pytest.raises(MessageDropped, match="not here"):
+        await system.run_free(free_ask(ref, Say("secret")))
+    with pytest.raises(MessageDropped, match="not here"):
+        await ref.ask_nowait(Say("secret"), timeout=5)
+    await ref.tell(Say("secret"))
+    assert await ref.ask(Say("hi")) == ["hi"]
+    assert [(each.message, each.reason) for each in system.dead_letters] == [
+        (Say("secret"), "not here")
+    ]
+    assert not [each for each in log if "restart" in each]
 
 
 def test_the_context_says_whose_message_it_is_who_sent_it_and_how(world: World) -> None:
@@ -241,7 +231,9 @@ def test_a_middleware_sees_what_the_handler_raises(world: World) -> None:
     assert log == ["ValueError", "KeyError", "Unhandled"]
 
 
-def test_a_middleware_that_replies_to_a_failure_keeps_the_actor_going(world: World) -> None:
+async def test_a_middleware_that_replies_to_a_failure_keeps_the_actor_going(
+    system: ActorSystem,
+) -> None:
     log: list[str] = []
 
     class Forgiving(Middleware):
@@ -252,15 +244,12 @@ def test_a_middleware_that_replies_to_a_failure_keeps_the_actor_going(world: Wor
             except ValueError:
                 return "never mind"
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: Echo(log), middlewares=[Forgiving()])
-        assert await ref.ask(Break()) == "never mind"  # type: ignore[func-returns-value]
-        assert log == ["started"]
-
-    world.run(body)
+    ref = await system.spawn(lambda: Echo(log), middlewares=[Forgiving()])
+    assert await ref.ask(Break()) == "never mind"  # type: ignore[func-returns-value]
+    assert log == ["started"]
 
 
-def test_what_a_middleware_raises_is_the_actors_own_failure(world: World) -> None:
+async def test_what_a_middleware_raises_is_the_actors_own_failure(system: ActorSystem) -> None:
     log: list[str] = []
 
     class Broken(Middleware):
@@ -270,49 +259,43 @@ def test_what_a_middleware_raises_is_the_actors_own_failure(world: World) -> Non
                 raise OSError("middleware")
             return await next_fn(ctx, message)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: Echo(log), middlewares=[Broken()])
-        with pytest.raises(OSError, match="middleware"):
-            await ref.ask(Say("break"))
-        failure = await system.run_free(free_ask(ref, Say("break")).attempt())
-        assert isinstance(failure.failure(), HandlerFailed)
-        assert await ref.ask(Say("hi")) == ["hi"]
-        assert log.count("started") == 3
-
-    world.run(body)
+    ref = await system.spawn(lambda: Echo(log), middlewares=[Broken()])
+    with pytest.raises(OSError, match="middleware"):
+        await ref.ask(Say("break"))
+    failure = await system.run_free(free_ask(ref, Say("break")).attempt())
+    assert isinstance(failure.failure(), HandlerFailed)
+    assert await ref.ask(Say("hi")) == ["hi"]
+    assert log.count("started") == 3
 
 
-def test_hooks_run_before_those_of_the_actor_the_outermost_first(world: World) -> None:
+async def test_hooks_run_before_those_of_the_actor_the_outermost_first(system: ActorSystem) -> None:
     log: list[str] = []
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: Echo(log), middlewares=[Log("a", log), Log("b", log)])
-        assert log == ["a started", "b started", "started"]
-        log.clear()
-        with pytest.raises(ValueError, match="broken"):
-            await ref.ask(Break())
-        await ref.ask(Say("hi"))
-        assert log == [
-            "a> Break()",
-            "b> Break()",
-            "<b",
-            "<a",
-            "stopped",
-            "a restarts after ValueError('broken')",
-            "b restarts after ValueError('broken')",
-            "restart after ValueError('broken')",
-            "started",
-            "a> hi",
-            "b> hi",
-            "<b",
-            "<a",
-        ]
-        log.clear()
-        await ref.stop()
-        await ref.join()
-        assert log == ["a stopped", "b stopped", "stopped"]
-
-    world.run(body)
+    ref = await system.spawn(lambda: Echo(log), middlewares=[Log("a", log), Log("b", log)])
+    assert log == ["a started", "b started", "started"]
+    log.clear()
+    with pytest.raises(ValueError, match="broken"):
+        await ref.ask(Break())
+    await ref.ask(Say("hi"))
+    assert log == [
+        "a> Break()",
+        "b> Break()",
+        "<b",
+        "<a",
+        "stopped",
+        "a restarts after ValueError('broken')",
+        "b restarts after ValueError('broken')",
+        "restart after ValueError('broken')",
+        "started",
+        "a> hi",
+        "b> hi",
+        "<b",
+        "<a",
+    ]
+    log.clear()
+    await ref.stop()
+    await ref.join()
+    assert log == ["a stopped", "b stopped", "stopped"]
 
 
 @pytest.mark.parametrize("mode", ["graceful", "current", "now"])
@@ -334,7 +317,9 @@ def test_on_stopped_runs_once_however_the_actor_stops(world: World, mode: Any) -
     assert [each for each in log if "stopped" in each] == ["a stopped", "stopped"]
 
 
-def test_a_raising_on_started_fails_the_spawn_and_stops_those_before_it(world: World) -> None:
+async def test_a_raising_on_started_fails_the_spawn_and_stops_those_before_it(
+    system: ActorSystem,
+) -> None:
     log: list[str] = []
 
     class Refusing(Middleware):
@@ -346,18 +331,15 @@ def test_a_raising_on_started_fails_the_spawn_and_stops_those_before_it(world: W
         async def on_stopped(self, ref: ActorRef[Any]) -> None:
             log.append("never started")
 
-    async def body(system: ActorSystem) -> None:
-        middlewares = [Log("a", log), Refusing(), Log("b", log)]
-        with pytest.raises(ConnectionError, match="no broker"):
-            await system.spawn(lambda: Echo(log), "echo", middlewares=middlewares)
-        assert log == ["a started", "a stopped"]
-        with pytest.raises(ConnectionError, match="no broker"):
-            await system.run_free(free_spawn(lambda: Echo(log), "echo", middlewares=middlewares))
-        log.clear()
-        await system.spawn(lambda: Echo(log), "echo")  # the name is free again
-        assert log == ["started"]
-
-    world.run(body)
+    middlewares = [Log("a", log), Refusing(), Log("b", log)]
+    with pytest.raises(ConnectionError, match="no broker"):
+        await system.spawn(lambda: Echo(log), "echo", middlewares=middlewares)
+    assert log == ["a started", "a stopped"]
+    with pytest.raises(ConnectionError, match="no broker"):
+        await system.run_free(free_spawn(lambda: Echo(log), "echo", middlewares=middlewares))
+    log.clear()
+    await system.spawn(lambda: Echo(log), "echo")  # the name is free again
+    assert log == ["started"]
 
 
 def test_middleware_that_has_started_is_stopped_if_the_actor_does_not_start(world: World) -> None:
@@ -417,7 +399,7 @@ def test_a_raising_on_restart_fails_the_restart(world: World) -> None:
     assert "started" not in log[2:]
 
 
-def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(world: World) -> None:
+async def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(system: ActorSystem) -> None:
     log: list[str] = []
 
     class Patient(Middleware):
@@ -432,54 +414,47 @@ def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(world: World) -> None:
             log.append(message.word)
             return await next_fn(ctx, message)
 
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (None, MemoryMailbox(5)):
-            log.clear()
-            ref = await system.spawn(Echo, middlewares=[Patient()], mailbox=mailbox)
-            await asyncio.sleep(1)
-            assert await ref.ask(Say("hi")) == ["early", "hi"]
-            assert log == ["ready", "early", "hi"]
-
-    world.run(body)
+    for mailbox in (None, MemoryMailbox(5)):
+        log.clear()
+        ref = await system.spawn(Echo, middlewares=[Patient()], mailbox=mailbox)
+        await asyncio.sleep(1)
+        assert await ref.ask(Say("hi")) == ["early", "hi"]
+        assert log == ["ready", "early", "hi"]
 
 
-def test_a_middleware_that_asks_its_own_actor_is_a_deadlock_and_said_so(world: World) -> None:
+async def test_a_middleware_that_asks_its_own_actor_is_a_deadlock_and_said_so(
+    system: ActorSystem,
+) -> None:
     class Selfish(Middleware):
         @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return await ctx.actor_ref.ask(message)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Selfish()])
-        with pytest.raises(Deadlock):
-            await ref.ask(Say("hi"))
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Selfish()])
+    with pytest.raises(Deadlock):
+        await ref.ask(Say("hi"))
 
 
 @in_one_of_each
-def test_a_context_of_ones_own_is_refused(world: World) -> None:
+async def test_a_context_of_ones_own_is_refused(system: ActorSystem) -> None:
     class Wrong(Middleware):
         @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             wrong: Any = object()
             return await next_fn(wrong, message)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Wrong()])
-        with pytest.raises(
-            TypeError, match="next_fn: the arguments must be the context that on_receive received"
-        ):
-            await ref.ask(Say("hi"))
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Wrong()])
+    with pytest.raises(
+        TypeError, match="next_fn: the arguments must be the context that on_receive received"
+    ):
+        await ref.ask(Say("hi"))
 
 
 @in_one_of_each
 @pytest.mark.parametrize("inner", [0, 1])
 @pytest.mark.parametrize("given", ["message", "ctx"])
-def test_a_wrong_call_of_the_rest_of_the_chain_says_how_to_call_it(
-    world: World, inner: int, given: str
+async def test_a_wrong_call_of_the_rest_of_the_chain_says_how_to_call_it(
+    system: ActorSystem, inner: int, given: str
 ) -> None:
     class Wrong(Middleware):
         @override
@@ -487,12 +462,9 @@ def test_a_wrong_call_of_the_rest_of_the_chain_says_how_to_call_it(
             wrong: Any = next_fn
             return await wrong(message if given == "message" else ctx)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Echo, middlewares=[Wrong(), *[Log("a", [])] * inner])
-        with pytest.raises(TypeError, match=r"write await next_fn\(ctx, message\)"):
-            await ref.ask(Say("hi"))
-
-    world.run(body)
+    ref = await system.spawn(Echo, middlewares=[Wrong(), *[Log("a", [])] * inner])
+    with pytest.raises(TypeError, match=r"write await next_fn\(ctx, message\)"):
+        await ref.ask(Say("hi"))
 
 
 class Busy(Actor[Say]):
@@ -660,7 +632,7 @@ def test_a_call_of_the_rest_after_the_end_reaches_no_handler(world: World) -> No
     world.run(body)
 
 
-def test_what_a_decorated_hook_returns_must_be_awaitable(world: World) -> None:
+async def test_what_a_decorated_hook_returns_must_be_awaitable(system: ActorSystem) -> None:
     class Ready:
         def __await__(self) -> Any:
             yield from ()
@@ -686,17 +658,12 @@ def test_what_a_decorated_hook_returns_must_be_awaitable(world: World) -> None:
         @returning(Ready)
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any: ...
 
-    async def body(system: ActorSystem) -> None:
-        for outer in ([], [Log("a", [])]):
-            five = await system.spawn(Echo, middlewares=[*outer, Five()])
-            with pytest.raises(
-                TypeError, match=r"Five\.on_receive must be an `async def`.*returned 5"
-            ):
-                await five.ask(Say("hi"))
-            waited = await system.spawn(Echo, middlewares=[*outer, Object()])
-            assert await waited.ask(Say("hi")) == ["waited"]
-
-    world.run(body)
+    for outer in ([], [Log("a", [])]):
+        five = await system.spawn(Echo, middlewares=[*outer, Five()])
+        with pytest.raises(TypeError, match=r"Five\.on_receive must be an `async def`.*returned 5"):
+            await five.ask(Say("hi"))
+        waited = await system.spawn(Echo, middlewares=[*outer, Object()])
+        assert await waited.ask(Say("hi")) == ["waited"]
 
 
 @pytest.mark.parametrize("hook", ["on_receive", "on_started", "on_stopped", "on_restart"])
@@ -709,7 +676,7 @@ def test_a_hook_that_cannot_be_awaited_is_refused_with_its_class(hook: str) -> N
         type("Wrong", (Middleware,), {hook: plain})
 
 
-def test_a_decorated_hook_may_return_what_is_awaited(world: World) -> None:
+async def test_a_decorated_hook_may_return_what_is_awaited(system: ActorSystem) -> None:
     def twice(hook: Any) -> Any:
         @functools.wraps(hook)
         def both(self: Any, ctx: Any, message: Any, next_fn: Any) -> Any:
@@ -723,11 +690,8 @@ def test_a_decorated_hook_may_return_what_is_awaited(world: World) -> None:
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return await next_fn(ctx, message)
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Echo, middlewares=[Doubling()])
-        return await ref.ask(Say("hi"))
-
-    assert world.run(body) == ["hihi"]
+    ref = await system.spawn(Echo, middlewares=[Doubling()])
+    assert await ref.ask(Say("hi")) == ["hihi"]
 
 
 @dataclass(frozen=True)
@@ -753,7 +717,7 @@ class Shop(Actor[Say | Open]):
         return unstash_all()
 
 
-def test_a_message_set_aside_behind_middleware_comes_again(world: World) -> None:
+async def test_a_message_set_aside_behind_middleware_comes_again(system: ActorSystem) -> None:
     seen: list[tuple[Any, bool]] = []
 
     class Wrap(Middleware):
@@ -763,26 +727,23 @@ def test_a_message_set_aside_behind_middleware_comes_again(world: World) -> None
             seen.append((message, ctx.stashed))
             return ["wrapped", reply]
 
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (None, MemoryMailbox(10)):
-            seen.clear()
-            shop = await system.spawn(Shop, middlewares=[Wrap()], mailbox=mailbox)
-            first = asyncio.ensure_future(shop.ask(Say("first")))
-            await asyncio.sleep(1)
-            await shop.tell(Say("second"))
-            await shop.ask(Open())
-            assert await first == ["wrapped", ["first"]]
-            assert await shop.ask(Say("third")) == ["wrapped", ["first", "second", "third"]]
-            assert seen == [
-                (Say("first"), True),
-                (Say("second"), True),
-                (Open(), False),
-                (Say("first"), False),
-                (Say("second"), False),
-                (Say("third"), False),
-            ]
-
-    world.run(body)
+    for mailbox in (None, MemoryMailbox(10)):
+        seen.clear()
+        shop = await system.spawn(Shop, middlewares=[Wrap()], mailbox=mailbox)
+        first = asyncio.ensure_future(shop.ask(Say("first")))
+        await asyncio.sleep(1)
+        await shop.tell(Say("second"))
+        await shop.ask(Open())
+        assert await first == ["wrapped", ["first"]]
+        assert await shop.ask(Say("third")) == ["wrapped", ["first", "second", "third"]]
+        assert seen == [
+            (Say("first"), True),
+            (Say("second"), True),
+            (Open(), False),
+            (Say("first"), False),
+            (Say("second"), False),
+            (Say("third"), False),
+        ]
 
 
 def test_one_middleware_may_serve_many_actors_of_any_level(world: World) -> None:
@@ -816,14 +777,13 @@ def test_one_middleware_may_serve_many_actors_of_any_level(world: World) -> None
         ([object()], r"must be objects of Middleware"),
     ],
 )
-def test_what_is_no_middleware_is_refused_at_once(world: World, given: Any, says: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match=says):
-            await system.spawn(Echo, middlewares=given)
-        with pytest.raises(TypeError, match=says):
-            _ = free_spawn(Echo, middlewares=given)
-
-    world.run(body)
+async def test_what_is_no_middleware_is_refused_at_once(
+    system: ActorSystem, given: Any, says: str
+) -> None:
+    with pytest.raises(TypeError, match=says):
+        await system.spawn(Echo, middlewares=given)
+    with pytest.raises(TypeError, match=says):
+        _ = free_spawn(Echo, middlewares=given)
 
 
 def test_a_failure_without_a_restart_tells_nobody_of_one(world: World) -> None:

@@ -114,175 +114,149 @@ def keyed(key: Any) -> SendOptions:
 # ---------------------------------------------------------------- retries
 
 
-def test_a_handler_is_called_again_as_its_schedule_says(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        retry = RetryMiddleware(exponential(1.0) & recurs(3), on=OSError)
-        ref = await system.spawn(Worker, middlewares=[retry])
-        assert await ref.ask(Job(failures=3)) == "job 4"
-        assert pauses() == pytest.approx([1, 2, 4], abs=0.1)
+async def test_a_handler_is_called_again_as_its_schedule_says(system: ActorSystem) -> None:
+    retry = RetryMiddleware(exponential(1.0) & recurs(3), on=OSError)
+    ref = await system.spawn(Worker, middlewares=[retry])
+    assert await ref.ask(Job(failures=3)) == "job 4"
+    assert pauses() == pytest.approx([1, 2, 4], abs=0.1)
+    CALLS.clear()
+    with pytest.raises(ConnectionError):
+        await ref.ask(Job(failures=9))
+    assert len(CALLS) == 4
+    CALLS.clear()
+    await ref.tell(Job("told", failures=2))
+    assert await ref.ask(Job("last")) == "last 1"
+    assert sorted(names()) == ["last", "told", "told", "told"]
+
+
+async def test_only_the_errors_that_it_is_for_are_tried_again(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(5))])
+    with pytest.raises(ValueError, match="job"):
+        await ref.ask(Job(failures=1, error=ValueError))
+    assert len(CALLS) == 1
+    with pytest.raises(KeyError):
+        await ref.ask(Job("declared", failures=1, error=KeyError))
+    assert len(CALLS) == 2
+    every = RetryMiddleware(recurs(5), on=(Exception,))
+    ref = await system.spawn(Worker, middlewares=[every])
+    with pytest.raises(Unhandled):
+        await ref.ask("what?")
+    assert await ref.ask(Job("declared", failures=2, error=KeyError)) == "declared 3"
+
+
+async def test_a_schedule_with_chance_and_time_is_asked_as_in_a_program(
+    system: ActorSystem,
+) -> None:
+    seen: list[BaseException] = []
+
+    def look(error: BaseException) -> bool:
+        seen.append(error)
+        return True
+
+    schedule = exponential(1.0, jitter=0.5).while_(look).up_to(5)
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(schedule)])
+    with pytest.raises(ConnectionError):
+        await ref.ask(Job(failures=99))
+    assert 3 <= len(CALLS) <= 5
+    assert len(seen) == len(CALLS)
+    assert all(isinstance(each, ConnectionError) for each in seen)
+
+
+async def test_nothing_is_tried_again_for_an_asker_who_has_given_up(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(spaced(2))])
+    with pytest.raises(ConnectionError):
+        await ref.ask(Job(failures=99), timeout=5)
+    assert len(CALLS) == 3
+    token = CancellationToken()
+    options = SendOptions(cancellation=token)
+    asked = asyncio.ensure_future(ref.ask(Job("other", failures=99), options=options))
+    await asyncio.sleep(3)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await asked
+    assert await ref.ask(Job("end")) == "end 1"
+    assert names().count("other") == 2
+
+
+async def test_what_has_succeeded_under_a_key_is_not_done_again(system: ActorSystem) -> None:
+    retry = RetryMiddleware(recurs(1))
+    for mailbox in (None, MemoryMailbox(5)):
         CALLS.clear()
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job(failures=9))
-        assert len(CALLS) == 4
-        CALLS.clear()
-        await ref.tell(Job("told", failures=2))
-        assert await ref.ask(Job("last")) == "last 1"
-        assert sorted(names()) == ["last", "told", "told", "told"]
-
-    world.run(body)
-
-
-def test_only_the_errors_that_it_is_for_are_tried_again(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(5))])
-        with pytest.raises(ValueError, match="job"):
-            await ref.ask(Job(failures=1, error=ValueError))
-        assert len(CALLS) == 1
-        with pytest.raises(KeyError):
-            await ref.ask(Job("declared", failures=1, error=KeyError))
-        assert len(CALLS) == 2
-        every = RetryMiddleware(recurs(5), on=(Exception,))
-        ref = await system.spawn(Worker, middlewares=[every])
-        with pytest.raises(Unhandled):
-            await ref.ask("what?")
-        assert await ref.ask(Job("declared", failures=2, error=KeyError)) == "declared 3"
-
-    world.run(body)
-
-
-def test_a_schedule_with_chance_and_time_is_asked_as_in_a_program(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        seen: list[BaseException] = []
-
-        def look(error: BaseException) -> bool:
-            seen.append(error)
-            return True
-
-        schedule = exponential(1.0, jitter=0.5).while_(look).up_to(5)
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(schedule)])
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job(failures=99))
-        assert 3 <= len(CALLS) <= 5
-        assert len(seen) == len(CALLS)
-        assert all(isinstance(each, ConnectionError) for each in seen)
-
-    world.run(body)
-
-
-def test_nothing_is_tried_again_for_an_asker_who_has_given_up(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(spaced(2))])
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job(failures=99), timeout=5)
-        assert len(CALLS) == 3
-        token = CancellationToken()
-        options = SendOptions(cancellation=token)
-        asked = asyncio.ensure_future(ref.ask(Job("other", failures=99), options=options))
-        await asyncio.sleep(3)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await asked
-        assert await ref.ask(Job("end")) == "end 1"
-        assert names().count("other") == 2
-
-    world.run(body)
-
-
-def test_what_has_succeeded_under_a_key_is_not_done_again(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        retry = RetryMiddleware(recurs(1))
-        for mailbox in (None, MemoryMailbox(5)):
-            CALLS.clear()
-            ref = await system.spawn(Worker, middlewares=[retry], mailbox=mailbox)
-            assert await ref.ask(Job("a", failures=1), options=keyed("k")) == "a 2"
-            assert await ref.ask(Job("a"), options=keyed("k")) == "a 2"
-            ask = free_ask(ref, Job("b"), options=keyed("k"))
-            assert await system.run_free(ask) == "a 2"
-            assert await ref.ask(Job("a")) == "a 3"
-            assert await ref.ask(Job("a"), options=keyed("l")) == "a 4"
-            assert names() == ["a"] * 4
-
-    world.run(body)
-
-
-def test_what_has_failed_under_a_key_may_be_done_again(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(0))])
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job("a", failures=1), options=keyed("k"))
-        # It was restarted; the memory outlives that.
+        ref = await system.spawn(Worker, middlewares=[retry], mailbox=mailbox)
+        assert await ref.ask(Job("a", failures=1), options=keyed("k")) == "a 2"
         assert await ref.ask(Job("a"), options=keyed("k")) == "a 2"
-        with pytest.raises(ValueError, match="b"):
-            await ref.ask(Job("b", failures=1, error=ValueError))
-        assert await ref.ask(Job("a"), options=keyed("k")) == "a 2"
-
-    world.run(body)
-
-
-def test_one_who_asks_again_after_a_timeout_gets_the_reply_of_the_first_time(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(1))])
-        with pytest.raises(AskTimeout):
-            await ref.ask(Job("pay", seconds=5), timeout=1, options=keyed("order 42"))
-        assert await ref.ask(Job("pay", seconds=5), options=keyed("order 42")) == "pay 1"
-        assert names() == ["pay"]
-
-    world.run(body)
+        ask = free_ask(ref, Job("b"), options=keyed("k"))
+        assert await system.run_free(ask) == "a 2"
+        assert await ref.ask(Job("a")) == "a 3"
+        assert await ref.ask(Job("a"), options=keyed("l")) == "a 4"
+        assert names() == ["a"] * 4
 
 
-def test_a_key_may_be_found_in_the_message(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        retry = RetryMiddleware(
-            recurs(1), key=lambda _, message: message.name if message.name != "any" else None
-        )
-        ref = await system.spawn(Worker, middlewares=[retry])
-        for _ in range(2):
-            assert await ref.ask(Job("a")) == "a 1"
-        assert await ref.ask(Job("any")) == "any 1"
-        assert await ref.ask(Job("any")) == "any 2"
-
-    world.run(body)
+async def test_what_has_failed_under_a_key_may_be_done_again(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(0))])
+    with pytest.raises(ConnectionError):
+        await ref.ask(Job("a", failures=1), options=keyed("k"))
+    # It was restarted; the memory outlives that.
+    assert await ref.ask(Job("a"), options=keyed("k")) == "a 2"
+    with pytest.raises(ValueError, match="b"):
+        await ref.ask(Job("b", failures=1, error=ValueError))
+    assert await ref.ask(Job("a"), options=keyed("k")) == "a 2"
 
 
-def test_the_memory_of_keys_has_a_bound_and_ends_with_the_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        retry = RetryMiddleware(recurs(1), remember=2)
-        ref = await system.spawn(Worker, middlewares=[retry])
-        for key in ("a", "b", "a", "c"):  # `b` was used least recently
-            await ref.ask(Job(key), options=keyed(key))
-        for key in ("a", "c", "b"):
-            await ref.ask(Job(key), options=keyed(key))
-        assert names() == ["a", "b", "c", "b"]
-        assert len(inside(retry)._memories) == 1
-        await ref.stop()
-        await ref.join()
-        assert not inside(retry)._memories
-        forgetful = RetryMiddleware(recurs(1), remember=0)
-        ref = await system.spawn(Worker, middlewares=[forgetful])
-        CALLS.clear()
-        for _ in range(2):
-            await ref.ask(Job("a"), options=keyed("a"))
-        assert names() == ["a", "a"]
-
-    world.run(body)
+async def test_one_who_asks_again_after_a_timeout_gets_the_reply_of_the_first_time(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(1))])
+    with pytest.raises(AskTimeout):
+        await ref.ask(Job("pay", seconds=5), timeout=1, options=keyed("order 42"))
+    assert await ref.ask(Job("pay", seconds=5), options=keyed("order 42")) == "pay 1"
+    assert names() == ["pay"]
 
 
-def test_handlers_that_overlap_do_one_key_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        retry = RetryMiddleware(recurs(2))
-        ref = await system.spawn(Worker, middlewares=[retry], reentrant=True)
-        asks = [free_ask(ref, Job("a", seconds=5), options=keyed("k")) for _ in range(4)]
-        assert await system.run_free(gather(asks)) == ["a 1"] * 4
-        # The first fails; one of the others takes its place.
-        job = Job("b", seconds=5, failures=1, error=ValueError)
-        answers = await system.run_free(
-            gather([free_ask(ref, job, options=keyed("l")).attempt() for _ in range(3)])
-        )
-        texts = sorted(str(each) for each in answers)
-        assert len([each for each in texts if "b 2" in each]) == 2
-        assert names().count("b") == 2
+async def test_a_key_may_be_found_in_the_message(system: ActorSystem) -> None:
+    retry = RetryMiddleware(
+        recurs(1), key=lambda _, message: message.name if message.name != "any" else None
+    )
+    ref = await system.spawn(Worker, middlewares=[retry])
+    for _ in range(2):
+        assert await ref.ask(Job("a")) == "a 1"
+    assert await ref.ask(Job("any")) == "any 1"
+    assert await ref.ask(Job("any")) == "any 2"
 
-    world.run(body)
+
+async def test_the_memory_of_keys_has_a_bound_and_ends_with_the_actor(system: ActorSystem) -> None:
+    retry = RetryMiddleware(recurs(1), remember=2)
+    ref = await system.spawn(Worker, middlewares=[retry])
+    for key in ("a", "b", "a", "c"):  # `b` was used least recently
+        await ref.ask(Job(key), options=keyed(key))
+    for key in ("a", "c", "b"):
+        await ref.ask(Job(key), options=keyed(key))
+    assert names() == ["a", "b", "c", "b"]
+    assert len(inside(retry)._memories) == 1
+    await ref.stop()
+    await ref.join()
+    assert not inside(retry)._memories
+    forgetful = RetryMiddleware(recurs(1), remember=0)
+    ref = await system.spawn(Worker, middlewares=[forgetful])
+    CALLS.clear()
+    for _ in range(2):
+        await ref.ask(Job("a"), options=keyed("a"))
+    assert names() == ["a", "a"]
+
+
+async def test_handlers_that_overlap_do_one_key_once(system: ActorSystem) -> None:
+    retry = RetryMiddleware(recurs(2))
+    ref = await system.spawn(Worker, middlewares=[retry], reentrant=True)
+    asks = [free_ask(ref, Job("a", seconds=5), options=keyed("k")) for _ in range(4)]
+    assert await system.run_free(gather(asks)) == ["a 1"] * 4
+    # The first fails; one of the others takes its place.
+    job = Job("b", seconds=5, failures=1, error=ValueError)
+    answers = await system.run_free(
+        gather([free_ask(ref, job, options=keyed("l")).attempt() for _ in range(3)])
+    )
+    texts = sorted(str(each) for each in answers)
+    assert len([each for each in texts if "b 2" in each]) == 2
+    assert names().count("b") == 2
 
 
 class Flaky(Actor[Any]):
@@ -302,85 +276,70 @@ class Flaky(Actor[Any]):
         yield 2
 
 
-def test_a_stream_is_tried_again_only_before_its_first_item(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
-        items = ref.ask_stream(Count())
-        first = await anext(items)
-        with pytest.raises(ConnectionError, match="after"):
-            await anext(items)
-        whole: ActorRef[Any] = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
-        return first, await whole.ask(Count())
-
-    assert world.run(body) == (1, [1, 2])
+async def test_a_stream_is_tried_again_only_before_its_first_item(system: ActorSystem) -> None:
+    ref = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
+    items = ref.ask_stream(Count())
+    first = await anext(items)
+    with pytest.raises(ConnectionError, match="after"):
+        await anext(items)
+    whole: ActorRef[Any] = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
+    assert (first, await whole.ask(Count())) == (1, [1, 2])
 
 
-def test_a_stream_is_not_remembered(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
-        whole = await ref.ask(Count(), options=keyed("k"))
-        items = [item async for item in ref.ask_stream(Count(), options=keyed("k"))]
-        return whole, items, await ref.ask(Count(), options=keyed("k"))
-
-    assert world.run(body) == ([1, 2], [1, 2], [1, 2])
+async def test_a_stream_is_not_remembered(system: ActorSystem) -> None:
+    ref = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
+    whole = await ref.ask(Count(), options=keyed("k"))
+    items = [item async for item in ref.ask_stream(Count(), options=keyed("k"))]
+    assert (whole, items, await ref.ask(Count(), options=keyed("k"))) == ([1, 2], [1, 2], [1, 2])
 
 
-def test_a_message_set_aside_is_not_remembered_as_done(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        timing = TimingMiddleware()
-        ref = await system.spawn(Shop, "shop", middlewares=[timing, RetryMiddleware(recurs(1))])
-        first = asyncio.ensure_future(ref.ask(Job("a"), options=keyed("k")))
-        await asyncio.sleep(1)
-        await ref.ask(Open())
-        assert await first == "a done"
-        assert await ref.ask(Job("a"), options=keyed("k")) == "a done"
-        assert names() == ["a", "a"]
-        assert timing.snapshot()["/shop"][Job].count == 2
-
-    world.run(body)
+async def test_a_message_set_aside_is_not_remembered_as_done(system: ActorSystem) -> None:
+    timing = TimingMiddleware()
+    ref = await system.spawn(Shop, "shop", middlewares=[timing, RetryMiddleware(recurs(1))])
+    first = asyncio.ensure_future(ref.ask(Job("a"), options=keyed("k")))
+    await asyncio.sleep(1)
+    await ref.ask(Open())
+    assert await first == "a done"
+    assert await ref.ask(Job("a"), options=keyed("k")) == "a done"
+    assert names() == ["a", "a"]
+    assert timing.snapshot()["/shop"][Job].count == 2
 
 
 # ---------------------------------------------------------------- timings
 
 
-def test_durations_are_measured_by_actor_and_type(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        timing = TimingMiddleware()
-        one = await system.spawn(Worker, "one", middlewares=[timing])
-        other = await system.spawn(Shop, "other", middlewares=[timing])
-        for seconds in (1, 2, 3, 4, 90):
-            await one.ask(Job(f"{seconds}", seconds))
-        with pytest.raises(ConnectionError):
-            await one.ask(Job("broken", 10, failures=1))
-        await other.ask(Open())
-        before = timing.snapshot()
-        await other.ask(Open())
-        assert set(before) == {"/one", "/other"}
-        jobs = before["/one"][Job]
-        assert (jobs.count, jobs.failed) == (6, 1)
-        assert jobs.total == pytest.approx(110, abs=1)
-        assert jobs.mean == pytest.approx(110 / 6, abs=0.5)
-        assert jobs.longest == pytest.approx(90, abs=0.5)
-        assert jobs.median == pytest.approx(3, rel=0.06)
-        assert jobs.percentile(99) == jobs.longest
-        assert jobs.percentile(0) == pytest.approx(1, rel=0.06)
-        assert before["/other"][Open].count == 1
-        assert timing.snapshot()["/other"][Open].count == 2
-        timing.reset()
-        assert timing.snapshot() == {}
-
-    world.run(body)
+async def test_durations_are_measured_by_actor_and_type(system: ActorSystem) -> None:
+    timing = TimingMiddleware()
+    one = await system.spawn(Worker, "one", middlewares=[timing])
+    other = await system.spawn(Shop, "other", middlewares=[timing])
+    for seconds in (1, 2, 3, 4, 90):
+        await one.ask(Job(f"{seconds}", seconds))
+    with pytest.raises(ConnectionError):
+        await one.ask(Job("broken", 10, failures=1))
+    await other.ask(Open())
+    before = timing.snapshot()
+    await other.ask(Open())
+    assert set(before) == {"/one", "/other"}
+    jobs = before["/one"][Job]
+    assert (jobs.count, jobs.failed) == (6, 1)
+    assert jobs.total == pytest.approx(110, abs=1)
+    assert jobs.mean == pytest.approx(110 / 6, abs=0.5)
+    assert jobs.longest == pytest.approx(90, abs=0.5)
+    assert jobs.median == pytest.approx(3, rel=0.06)
+    assert jobs.percentile(99) == jobs.longest
+    assert jobs.percentile(0) == pytest.approx(1, rel=0.06)
+    assert before["/other"][Open].count == 1
+    assert timing.snapshot()["/other"][Open].count == 2
+    timing.reset()
+    assert timing.snapshot() == {}
 
 
-def test_figures_of_actors_unheard_of_for_long_are_forgotten(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        timing = TimingMiddleware(keep=2)
-        refs = [await system.spawn(Worker, name, middlewares=[timing]) for name in "abc"]
-        for n in (0, 1, 0, 2):
-            await refs[n].ask(Job())
-        assert list(timing.snapshot()) == ["/a", "/c"]
-
-    world.run(body)
+async def test_figures_of_actors_unheard_of_for_long_are_forgotten(system: ActorSystem) -> None:
+    timing = TimingMiddleware(keep=2)
+    refs = [await system.spawn(Worker, name, middlewares=[timing]) for name in "abc"]
+    for n in (0, 1, 0, 2):
+        await refs[n].ask(Job())
+    assert list(timing.snapshot()) == ["/a", "/c"]
 
 
 def test_percentiles_are_exact_to_five_per_cent() -> None:
@@ -402,114 +361,95 @@ def test_percentiles_are_exact_to_five_per_cent() -> None:
 # ---------------------------------------------------------------- rate limits
 
 
-def test_messages_pass_at_their_rate_after_a_burst(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        limit = RateLimitMiddleware(2, burst=3)
-        ref = await system.spawn(Worker, middlewares=[limit])
-        for n in range(7):
-            await ref.tell(Job(str(n)))
-        await ref.ask(Job("end"))
-        await ref.stop()
-        await ref.join()
-        assert pauses() == pytest.approx([0, 0, 0.5, 0.5, 0.5, 0.5, 0.5], abs=0.1)
-
-    world.run(body)
+async def test_messages_pass_at_their_rate_after_a_burst(system: ActorSystem) -> None:
+    limit = RateLimitMiddleware(2, burst=3)
+    ref = await system.spawn(Worker, middlewares=[limit])
+    for n in range(7):
+        await ref.tell(Job(str(n)))
+    await ref.ask(Job("end"))
+    await ref.stop()
+    await ref.join()
+    assert pauses() == pytest.approx([0, 0, 0.5, 0.5, 0.5, 0.5, 0.5], abs=0.1)
 
 
-def test_a_pause_fills_the_bucket_again_up_to_the_burst(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        limit = RateLimitMiddleware(1, burst=2)
-        ref = await system.spawn(Worker, middlewares=[limit])
-        for _ in range(3):
-            await ref.ask(Job())
-        await asyncio.sleep(100)
-        for _ in range(3):
-            await ref.ask(Job())
-        first, second, _, *rest = pauses()
-        assert (first, second) == pytest.approx((0, 1), abs=0.1)
-        assert rest == pytest.approx([0, 1], abs=0.1)
-
-    world.run(body)
+async def test_a_pause_fills_the_bucket_again_up_to_the_burst(system: ActorSystem) -> None:
+    limit = RateLimitMiddleware(1, burst=2)
+    ref = await system.spawn(Worker, middlewares=[limit])
+    for _ in range(3):
+        await ref.ask(Job())
+    await asyncio.sleep(100)
+    for _ in range(3):
+        await ref.ask(Job())
+    first, second, _, *rest = pauses()
+    assert (first, second) == pytest.approx((0, 1), abs=0.1)
+    assert rest == pytest.approx([0, 1], abs=0.1)
 
 
-def test_excess_is_dropped_if_so_wished(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        limit = RateLimitMiddleware(1, burst=2, on_excess="drop")
-        ref = await system.spawn(Worker, middlewares=[limit])
-        assert await ref.ask(Job("a")) == "a 1"
-        assert await ref.ask(Job("b")) == "b 1"
-        with pytest.raises(
-            MessageDropped, match="the rate limit is exceeded: 1 messages a second, bursts of 2"
-        ):
-            await ref.ask(Job("c"))
-        await ref.tell(Job("d"))
-        await asyncio.sleep(1.5)
-        assert await ref.ask(Job("e")) == "e 1"
-        await ref.stop()
-        await ref.join()
-        assert names() == ["a", "b", "e"]
-        assert [letter.message.name for letter in system.dead_letters] == ["d"]
-
-    world.run(body)
+async def test_excess_is_dropped_if_so_wished(system: ActorSystem) -> None:
+    limit = RateLimitMiddleware(1, burst=2, on_excess="drop")
+    ref = await system.spawn(Worker, middlewares=[limit])
+    assert await ref.ask(Job("a")) == "a 1"
+    assert await ref.ask(Job("b")) == "b 1"
+    with pytest.raises(
+        MessageDropped, match="the rate limit is exceeded: 1 messages a second, bursts of 2"
+    ):
+        await ref.ask(Job("c"))
+    await ref.tell(Job("d"))
+    await asyncio.sleep(1.5)
+    assert await ref.ask(Job("e")) == "e 1"
+    await ref.stop()
+    await ref.join()
+    assert names() == ["a", "b", "e"]
+    assert [letter.message.name for letter in system.dead_letters] == ["d"]
 
 
-def test_one_whose_turn_comes_after_its_deadline_is_dropped_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.1)])
-        await ref.ask(Job("a"))
-        with pytest.raises(MessageDropped, match="delay it beyond its deadline"):
-            await ref.ask(Job("b"), timeout=5)
-        assert await ref.ask(Job("c"), timeout=50) == "c 1"
-        assert pauses() == pytest.approx([10], abs=0.5)
-
-    world.run(body)
-
-
-def test_a_turn_that_is_given_up_is_anothers(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.1)])
-        await ref.ask(Job("a"))
-        token = CancellationToken()
-        asked = asyncio.ensure_future(ref.ask(Job("b"), options=SendOptions(cancellation=token)))
-        await asyncio.sleep(5)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await asked
-        assert await ref.ask(Job("c")) == "c 1"
-        assert pauses() == pytest.approx([10], abs=0.5)
-
-    world.run(body)
+async def test_one_whose_turn_comes_after_its_deadline_is_dropped_at_once(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.1)])
+    await ref.ask(Job("a"))
+    with pytest.raises(MessageDropped, match="delay it beyond its deadline"):
+        await ref.ask(Job("b"), timeout=5)
+    assert await ref.ask(Job("c"), timeout=50) == "c 1"
+    assert pauses() == pytest.approx([10], abs=0.5)
 
 
-def test_each_actor_has_its_own_rate_unless_it_is_shared(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for shared in (False, True):
-            CALLS.clear()
-            limit = RateLimitMiddleware(1, shared=shared)
-            refs = [await system.spawn(Worker, middlewares=[limit]) for _ in range(3)]
-            await asyncio.gather(*(ref.ask(Job()) for ref in refs))
-            assert pauses() == pytest.approx([1, 1] if shared else [0, 0], abs=0.1)
-            for ref in refs:
-                await ref.stop()
-                await ref.join()
-            assert len(inside(limit)._due) == shared
-
-    world.run(body)
+async def test_a_turn_that_is_given_up_is_anothers(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.1)])
+    await ref.ask(Job("a"))
+    token = CancellationToken()
+    asked = asyncio.ensure_future(ref.ask(Job("b"), options=SendOptions(cancellation=token)))
+    await asyncio.sleep(5)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await asked
+    assert await ref.ask(Job("c")) == "c 1"
+    assert pauses() == pytest.approx([10], abs=0.5)
 
 
-def test_a_stop_does_not_wait_for_a_turn(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.001)])
-        await ref.ask(Job("a"))
-        await ref.tell(Job("b"))
-        await asyncio.sleep(1)
-        begun = asyncio.get_running_loop().time()
-        await ref.stop("now")
-        await ref.join()
-        assert asyncio.get_running_loop().time() - begun < 1
-        assert names() == ["a"]
+async def test_each_actor_has_its_own_rate_unless_it_is_shared(system: ActorSystem) -> None:
+    for shared in (False, True):
+        CALLS.clear()
+        limit = RateLimitMiddleware(1, shared=shared)
+        refs = [await system.spawn(Worker, middlewares=[limit]) for _ in range(3)]
+        await asyncio.gather(*(ref.ask(Job()) for ref in refs))
+        assert pauses() == pytest.approx([1, 1] if shared else [0, 0], abs=0.1)
+        for ref in refs:
+            await ref.stop()
+            await ref.join()
+        assert len(inside(limit)._due) == shared
 
-    world.run(body)
+
+async def test_a_stop_does_not_wait_for_a_turn(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.001)])
+    await ref.ask(Job("a"))
+    await ref.tell(Job("b"))
+    await asyncio.sleep(1)
+    begun = asyncio.get_running_loop().time()
+    await ref.stop("now")
+    await ref.join()
+    assert asyncio.get_running_loop().time() - begun < 1
+    assert names() == ["a"]
 
 
 # ---------------------------------------------------------------- the log
@@ -613,11 +553,8 @@ def test_what_makes_no_sense_is_refused_at_once(make: Any, says: str) -> None:
         make()
 
 
-def test_a_key_that_cannot_be_remembered_is_its_senders_mistake(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(1))])
-        with pytest.raises(MessageDropped, match=r"must be hashable, got \['k'\]"):
-            await ref.ask(Job(), options=keyed(["k"]))
-        assert not CALLS
-
-    world.run(body)
+async def test_a_key_that_cannot_be_remembered_is_its_senders_mistake(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, middlewares=[RetryMiddleware(recurs(1))])
+    with pytest.raises(MessageDropped, match=r"must be hashable, got \['k'\]"):
+        await ref.ask(Job(), options=keyed(["k"]))
+    assert not CALLS

@@ -221,13 +221,12 @@ def test_a_trace_goes_on_from_headers_and_with_its_baggage(world: World) -> None
 
 
 @in_one_world
-def test_what_cannot_be_traced_is_refused(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def body(system: ActorSystem) -> None:
-        given: Any = "shop"
-        with pytest.raises(TypeError, match="system must be an ActorSystem, got 'shop'"):
-            trace_messages(given)
-        monkeypatch.setitem(sys.modules, "opentelemetry", None)
-        with pytest.raises(ModuleNotFoundError, match=r"pip install 'effactor\[otel\]'"):
-            trace_messages(system)
-
-    world.run(body)
+async def test_what_cannot_be_traced_is_refused(
+    system: ActorSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    given: Any = "shop"
+    with pytest.raises(TypeError, match="system must be an ActorSystem, got 'shop'"):
+        trace_messages(given)
+    monkeypatch.setitem(sys.modules, "opentelemetry", None)
+    with pytest.raises(ModuleNotFoundError, match=r"pip install 'effactor\[otel\]'"):
+        trace_messages(system)

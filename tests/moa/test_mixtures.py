@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from typing_extensions import override
-from worlds import World, in_one_world
+from worlds import in_one_world
 
 from effactor.agents._agent import AgentActor
 from effactor.agents._system import AgentSystem
@@ -83,26 +83,20 @@ def test_a_mixture_answers_the_same_wherever_it_runs() -> None:
     assert simulate(mixture.to_program("tea")).value == ANSWER
 
 
-def test_a_run_that_is_followed_has_a_time_limit(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        run = MoASystem(AgentSystem(system)).run_stream(agent(Hangs), "tea", timeout=1)
-        with pytest.raises(AskTimeout):
-            await run
-
-    world.run(body)
+async def test_a_run_that_is_followed_has_a_time_limit(system: ActorSystem) -> None:
+    run = MoASystem(AgentSystem(system)).run_stream(agent(Hangs), "tea", timeout=1)
+    with pytest.raises(AskTimeout):
+        await run
 
 
-def test_every_proposer_is_followed_to_its_end(world: World) -> None:
-    async def body(system: ActorSystem) -> Counter[str]:
-        mixtures = MoASystem(AgentSystem(system))
-        run = mixtures.run_stream(mixture, "tea", "named", timeout=99, credits=99)
-        assert run.run_id == "named"
-        seen = Counter[str]([event.type async for event in run])
-        assert run.result.output == ANSWER
-        assert system.actors() == {}
-        return seen
-
-    assert world.run(body) == {
+async def test_every_proposer_is_followed_to_its_end(system: ActorSystem) -> None:
+    mixtures = MoASystem(AgentSystem(system))
+    run = mixtures.run_stream(mixture, "tea", "named", timeout=99, credits=99)
+    assert run.run_id == "named"
+    seen = Counter[str]([event.type async for event in run])
+    assert run.result.output == ANSWER
+    assert system.actors() == {}
+    assert seen == {
         "task_started": 7,
         "task_completed": 5,
         "task_failed": 1,
@@ -110,15 +104,12 @@ def test_every_proposer_is_followed_to_its_end(world: World) -> None:
     }
 
 
-def test_too_few_proposals_fail_with_all_reasons(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        tree = moa_tree([moa_layer([Says, Hangs, Broken], Joins, min_success=2, timeout=1)])
-        answer = MoASystem(AgentSystem(system)).run(tree, "tea")
-        error: Any = (await asyncio.gather(answer, return_exceptions=True))[0]
-        assert type(error) is BranchesFailed
-        assert [type(each) for each in error.exceptions] == [Timeout, ValueError]
-
-    world.run(body)
+async def test_too_few_proposals_fail_with_all_reasons(system: ActorSystem) -> None:
+    tree = moa_tree([moa_layer([Says, Hangs, Broken], Joins, min_success=2, timeout=1)])
+    answer = MoASystem(AgentSystem(system)).run(tree, "tea")
+    error: Any = (await asyncio.gather(answer, return_exceptions=True))[0]
+    assert type(error) is BranchesFailed
+    assert [type(each) for each in error.exceptions] == [Timeout, ValueError]
 
 
 @pytest.mark.parametrize(
@@ -132,15 +123,12 @@ def test_the_next_layer_heeds_any_directive_but_none(directive: Any, answer: str
     assert simulate(tree.to_program("water")).value == answer
 
 
-def test_the_last_layer_may_be_any_flow(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        def shout(output: Any) -> Any:
-            return output.result.upper()
+async def test_the_last_layer_may_be_any_flow(system: ActorSystem) -> None:
+    def shout(output: Any) -> Any:
+        return output.result.upper()
 
-        tree = moa_tree([moa_layer([Says], Joins), pure(shout)])
-        return await MoASystem(AgentSystem(system)).run(tree, "tea")
-
-    assert world.run(body) == "TEA!"
+    tree = moa_tree([moa_layer([Says], Joins), pure(shout)])
+    assert await MoASystem(AgentSystem(system)).run(tree, "tea") == "TEA!"
 
 
 def test_wrong_parts_are_refused_with_what_to_write() -> None:
@@ -155,12 +143,9 @@ def test_wrong_parts_are_refused_with_what_to_write() -> None:
 
 
 @in_one_world
-def test_what_is_no_flow_is_refused_before_it_runs(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        agents: Any = AgentSystem(system)
-        with pytest.raises(TypeError, match=r"run_flow: flow must be a Flow, .* agent\(Says\)"):
-            await agents.run_flow(Says, "tea")
-        with pytest.raises(TypeError, match="run_flow_stream: flow must be a Flow"):
-            agents.run_flow_stream(Says, "tea")
-
-    world.run(body)
+async def test_what_is_no_flow_is_refused_before_it_runs(system: ActorSystem) -> None:
+    agents: Any = AgentSystem(system)
+    with pytest.raises(TypeError, match=r"run_flow: flow must be a Flow, .* agent\(Says\)"):
+        await agents.run_flow(Says, "tea")
+    with pytest.raises(TypeError, match="run_flow_stream: flow must be a Flow"):
+        agents.run_flow_stream(Says, "tea")

@@ -161,34 +161,28 @@ def test_a_stream_with_a_lost_item_fails(world: World) -> None:
     assert world.run(scenario) == ["a"]
 
 
-def test_a_stream_whose_consumer_is_dead_does_not_block_its_actor(world: World) -> None:
-    async def scenario(_: ActorSystem) -> None:
-        server = RedisModel()
-        async with process("shop", server) as shop, process("web", away := Network(server)) as web:
-            items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
-            await anext(items)
-            outage = asyncio.ensure_future(away.cut(60))
-            assert await shop.ask(CLERK, 0, timeout=20) == 1
-            await outage
-
-    world.run(scenario)
+async def test_a_stream_whose_consumer_is_dead_does_not_block_its_actor(world: World) -> None:
+    server = RedisModel()
+    async with process("shop", server) as shop, process("web", away := Network(server)) as web:
+        items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
+        await anext(items)
+        outage = asyncio.ensure_future(away.cut(60))
+        assert await shop.ask(CLERK, 0, timeout=20) == 1
+        await outage
 
 
-def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> None:
-    async def scenario(_: ActorSystem) -> None:
-        server = RedisModel()
-        async with process("shop", away := Network(server)) as a, process("shop", server) as b:
-            one, other = (VirtualActorRegistry(each, RedisRegistryStore()) for each in (a, b))
-            assert [await each.ask(Clerk, "ada", 0) for each in (one, other)] == [1, 2]
-            outage = asyncio.ensure_future(away.cut(60))
-            await asyncio.sleep(10.1)
-            assert not one.is_active(Clerk, "ada")
-            assert await other.ask(Clerk, "ada", 0) == 1
-            with pytest.raises(ConnectionError, match="cannot reach Redis"):
-                await one.ask(Clerk, "ada", 0)
-            await outage
-
-    world.run(scenario)
+async def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> None:
+    server = RedisModel()
+    async with process("shop", away := Network(server)) as a, process("shop", server) as b:
+        one, other = (VirtualActorRegistry(each, RedisRegistryStore()) for each in (a, b))
+        assert [await each.ask(Clerk, "ada", 0) for each in (one, other)] == [1, 2]
+        outage = asyncio.ensure_future(away.cut(60))
+        await asyncio.sleep(10.1)
+        assert not one.is_active(Clerk, "ada")
+        assert await other.ask(Clerk, "ada", 0) == 1
+        with pytest.raises(ConnectionError, match="cannot reach Redis"):
+            await one.ask(Clerk, "ada", 0)
+        await outage
 
 
 def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -> None:

@@ -172,53 +172,45 @@ def kind(request: pytest.FixtureRequest) -> Any:
     return request.param
 
 
-def test_an_ask_answers_the_reply(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(kind, "a")
-        plain = [await ref.ask(Add(n)) for n in (1, 3, 7)]
-        free = [await system.run_free(free_ask(ref, Add(n))) for n in (1, 3, 7)]
-        return plain, free
-
-    assert world.run(body) == ([1, 4, 11], [12, 15, 22])
+async def test_an_ask_answers_the_reply(system: ActorSystem, kind: Any) -> None:
+    ref = await system.spawn(kind, "a")
+    plain = [await ref.ask(Add(n)) for n in (1, 3, 7)]
+    free = [await system.run_free(free_ask(ref, Add(n))) for n in (1, 3, 7)]
+    assert (plain, free) == ([1, 4, 11], [12, 15, 22])
 
 
-def test_messages_are_any_objects(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(kind)
-        await ref.tell((1, 2, 3))
-        return await ref.ask("tea"), await ref.ask(Pair(2, 3)), await ref.ask((1, 2, 3))
-
-    assert world.run(body) == ("TEA", 5, 3)
-
-
-def test_messages_of_one_sender_stay_in_order(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(kind)
-
-        @program
-        def sender() -> Do[int, AskFailed]:
-            for n in range(1, 40):
-                yield from free_tell(ref, Add(n))
-            last = yield from free_ask(ref, Add(40))
-            return last
-
-        total = await system.run_free(sender())
-        for n in range(41, 60):
-            await ref.tell(Add(n))
-        assert await ref.ask(Add(60)) == sum(range(61))
-        return total
-
-    assert world.run(body) == sum(range(41))
+async def test_messages_are_any_objects(system: ActorSystem, kind: Any) -> None:
+    ref = await system.spawn(kind)
+    await ref.tell((1, 2, 3))
+    assert (await ref.ask("tea"), await ref.ask(Pair(2, 3)), await ref.ask((1, 2, 3))) == (
+        "TEA",
+        5,
+        3,
+    )
 
 
-def test_one_message_at_a_time(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Coroutines)
-        asks = [ref.ask_nowait(Add(n)) for n in range(20)]
-        await asyncio.gather(*asks)
-        return await ref.ask(Add(0))
+async def test_messages_of_one_sender_stay_in_order(system: ActorSystem, kind: Any) -> None:
+    ref = await system.spawn(kind)
 
-    assert world.run(body) == sum(range(20))
+    @program
+    def sender() -> Do[int, AskFailed]:
+        for n in range(1, 40):
+            yield from free_tell(ref, Add(n))
+        last = yield from free_ask(ref, Add(40))
+        return last
+
+    total = await system.run_free(sender())
+    for n in range(41, 60):
+        await ref.tell(Add(n))
+    assert await ref.ask(Add(60)) == sum(range(61))
+    assert total == sum(range(41))
+
+
+async def test_one_message_at_a_time(system: ActorSystem) -> None:
+    ref = await system.spawn(Coroutines)
+    asks = [ref.ask_nowait(Add(n)) for n in range(20)]
+    await asyncio.gather(*asks)
+    assert await ref.ask(Add(0)) == sum(range(20))
 
 
 def test_a_declared_failure_is_a_reply_and_the_actor_lives_on(world: World, kind: Any) -> None:
@@ -236,111 +228,90 @@ def test_a_declared_failure_is_a_reply_and_the_actor_lives_on(world: World, kind
     assert world.run(body) == (NoStock, 0)
 
 
-def test_an_undeclared_exception_restarts_the_actor(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(kind)
-        await ref.ask(Add(5))
-        with pytest.raises(ValueError, match="boom"):
-            await ref.ask(Crash())
-        assert await ref.ask(Add(1)) == 1
-        failure = (await system.run_free(free_ask(ref, Crash()).attempt())).failure()
-        assert isinstance(failure, HandlerFailed)
-        assert isinstance(failure.cause, ValueError)
-        assert isinstance(failure, AskFailed)
-        with pytest.raises(ValueError, match="boom"):
-            await system.run_free(free_ask(ref, Crash()))
-        return await ref.ask(Add(2))
-
-    assert world.run(body) == 2
+async def test_an_undeclared_exception_restarts_the_actor(system: ActorSystem, kind: Any) -> None:
+    ref = await system.spawn(kind)
+    await ref.ask(Add(5))
+    with pytest.raises(ValueError, match="boom"):
+        await ref.ask(Crash())
+    assert await ref.ask(Add(1)) == 1
+    failure = (await system.run_free(free_ask(ref, Crash()).attempt())).failure()
+    assert isinstance(failure, HandlerFailed)
+    assert isinstance(failure.cause, ValueError)
+    assert isinstance(failure, AskFailed)
+    with pytest.raises(ValueError, match="boom"):
+        await system.run_free(free_ask(ref, Crash()))
+    assert await ref.ask(Add(2)) == 2
 
 
-def test_a_crash_from_a_tell_restarts_the_actor_too(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(kind)
-        await ref.tell(Add(5))
-        await ref.tell(Crash())
-        await ref.tell(Add(3))
-        return await ref.ask(Add(4))
-
-    assert world.run(body) == 7
+async def test_a_crash_from_a_tell_restarts_the_actor_too(system: ActorSystem, kind: Any) -> None:
+    ref = await system.spawn(kind)
+    await ref.tell(Add(5))
+    await ref.tell(Crash())
+    await ref.tell(Add(3))
+    assert await ref.ask(Add(4)) == 7
 
 
-def test_a_timed_out_ask_fails_and_its_handler_goes_on(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Coroutines)
-        with pytest.raises(AskTimeout, match=r"/sim/Coroutines#1 did not reply .* within 1 s"):
-            await ref.ask(Slow(5.0), timeout=1.0)
-        failure = await system.run_free(free_ask(ref, Slow(5.0), timeout=1.0).attempt())
-        assert isinstance(failure.failure(), AskTimeout)
-        return await ref.ask(Slow(1.0), timeout=100.0)
-
-    assert world.run(body) == "late"
+async def test_a_timed_out_ask_fails_and_its_handler_goes_on(system: ActorSystem) -> None:
+    ref = await system.spawn(Coroutines)
+    with pytest.raises(AskTimeout, match=r"/sim/Coroutines#1 did not reply .* within 1 s"):
+        await ref.ask(Slow(5.0), timeout=1.0)
+    failure = await system.run_free(free_ask(ref, Slow(5.0), timeout=1.0).attempt())
+    assert isinstance(failure.failure(), AskTimeout)
+    assert await ref.ask(Slow(1.0), timeout=100.0) == "late"
 
 
-def test_a_timed_out_ask_that_is_still_queued_is_never_handled(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Coroutines)
-        slow = ref.ask_nowait(Slow(5.0))
-        with pytest.raises(AskTimeout):
-            await ref.ask(Add(100), timeout=1.0)
-        await slow
-        return await ref.ask(Add(1))
-
-    assert world.run(body) == 1
+async def test_a_timed_out_ask_that_is_still_queued_is_never_handled(system: ActorSystem) -> None:
+    ref = await system.spawn(Coroutines)
+    slow = ref.ask_nowait(Slow(5.0))
+    with pytest.raises(AskTimeout):
+        await ref.ask(Add(100), timeout=1.0)
+    await slow
+    assert await ref.ask(Add(1)) == 1
 
 
-def test_a_reply_in_time_cancels_the_timeout(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Coroutines)
-        first = await system.run_free(free_ask(ref, Slow(1.0), timeout=2.0))
-        second = await ref.ask(Slow(1.0), timeout=2.0)
-        await asyncio.sleep(10)
-        return first, second
-
-    assert world.run(body) == ("late", "late")
+async def test_a_reply_in_time_cancels_the_timeout(system: ActorSystem) -> None:
+    ref = await system.spawn(Coroutines)
+    first = await system.run_free(free_ask(ref, Slow(1.0), timeout=2.0))
+    second = await ref.ask(Slow(1.0), timeout=2.0)
+    await asyncio.sleep(10)
+    assert (first, second) == ("late", "late")
 
 
-def test_an_unhandled_message_is_an_error_that_lists_what_is_handled(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Plain, "p")
-        with pytest.raises(Unhandled, match="/sim/p has no handler for float; it handles Add"):
-            await ref.ask(1.5)
-        failure = (await system.run_free(free_ask(ref, 1.5).attempt())).failure()
-        await ref.tell(2.5)
-        assert await ref.ask(Add(1)) == 1
-        return type(failure), [letter.message for letter in system.dead_letters]
+async def test_an_unhandled_message_is_an_error_that_lists_what_is_handled(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Plain, "p")
+    with pytest.raises(Unhandled, match="/sim/p has no handler for float; it handles Add"):
+        await ref.ask(1.5)
+    failure = (await system.run_free(free_ask(ref, 1.5).attempt())).failure()
+    await ref.tell(2.5)
+    assert await ref.ask(Add(1)) == 1
+    assert (type(failure), [letter.message for letter in system.dead_letters]) == (Unhandled, [2.5])
 
-    assert world.run(body) == (Unhandled, [2.5])
 
-
-def test_an_actor_without_handlers_says_how_to_add_one(world: World) -> None:
+async def test_an_actor_without_handlers_says_how_to_add_one(system: ActorSystem) -> None:
     class Unmarked(Actor[Any]):
         def receive(self, message: float) -> float:
             return message
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Unmarked)
-        with pytest.raises(Unhandled, match="mark a method with @handler, or define on_receive"):
-            await ref.ask(1.5)
-
-    world.run(body)
+    ref = await system.spawn(Unmarked)
+    with pytest.raises(Unhandled, match="mark a method with @handler, or define on_receive"):
+        await ref.ask(1.5)
 
 
-def test_an_ask_to_a_stopped_actor_says_who_stopped_it(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Plain, "p")
-        await ref.stop()
-        await ref.join()
-        assert not ref.is_alive
-        with pytest.raises(
-            ActorStopped, match=r"/sim/p stopped .* \(asked to stop\).*not delivered"
-        ):
-            await ref.ask(Add(1))
-        failure = (await system.run_free(free_ask(ref, Add(1)).attempt())).failure()
-        await ref.tell(Add(2))
-        return type(failure), [letter.message for letter in system.dead_letters]
-
-    assert world.run(body) == (ActorStopped, [Add(2)])
+async def test_an_ask_to_a_stopped_actor_says_who_stopped_it(system: ActorSystem) -> None:
+    ref = await system.spawn(Plain, "p")
+    await ref.stop()
+    await ref.join()
+    assert not ref.is_alive
+    with pytest.raises(ActorStopped, match=r"/sim/p stopped .* \(asked to stop\).*not delivered"):
+        await ref.ask(Add(1))
+    failure = (await system.run_free(free_ask(ref, Add(1)).attempt())).failure()
+    await ref.tell(Add(2))
+    assert (type(failure), [letter.message for letter in system.dead_letters]) == (
+        ActorStopped,
+        [Add(2)],
+    )
 
 
 def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
@@ -356,18 +327,17 @@ def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
     assert letters == 1
 
 
-def test_an_ask_that_may_wait_for_ever_learns_that_nobody_is_there(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        nobody = await system.spawn(Plain)
-        await nobody.stop()
-        await nobody.join()
-        missing: ActorRef[Any] = ActorRef.at("/missing")
-        with pytest.raises(ActorStopped):
-            await nobody.ask(Add(1), timeout=math.inf)
-        with pytest.raises(ActorStopped):
-            await system.ask(missing, Add(1), timeout=math.inf)
-
-    world.run(body)
+async def test_an_ask_that_may_wait_for_ever_learns_that_nobody_is_there(
+    system: ActorSystem,
+) -> None:
+    nobody = await system.spawn(Plain)
+    await nobody.stop()
+    await nobody.join()
+    missing: ActorRef[Any] = ActorRef.at("/missing")
+    with pytest.raises(ActorStopped):
+        await nobody.ask(Add(1), timeout=math.inf)
+    with pytest.raises(ActorStopped):
+        await system.ask(missing, Add(1), timeout=math.inf)
 
 
 def test_a_ref_of_another_system_is_told_apart(world: World) -> None:
@@ -394,13 +364,10 @@ def test_a_ref_of_another_system_is_told_apart(world: World) -> None:
         assert "is not the actor of this ref: the ref belongs to the system /other" in text
 
 
-def test_a_ref_by_path_finds_the_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Plain, "inventory")
-        ref: ActorRef[Any] = ActorRef.at("/inventory")
-        return await system.run_free(free_ask(ref, Add(4)))
-
-    assert world.run(body) == 4
+async def test_a_ref_by_path_finds_the_actor(system: ActorSystem) -> None:
+    await system.spawn(Plain, "inventory")
+    ref: ActorRef[Any] = ActorRef.at("/inventory")
+    assert await system.run_free(free_ask(ref, Add(4))) == 4
 
 
 def test_a_new_actor_under_a_freed_name_is_another_incarnation(world: World) -> None:
@@ -451,12 +418,11 @@ FORWARDERS = [Forwarder, FreeForwarder]
 
 
 @pytest.mark.parametrize("forwarder", FORWARDERS)
-def test_a_long_chain_of_asks_does_not_overflow_the_stack(world: World, forwarder: Any) -> None:
-    async def body(system: ActorSystem) -> Any:
-        refs = [await system.spawn(forwarder) for _ in range(500)]
-        return await refs[0].ask(Forward(tuple(refs[1:])))
-
-    assert world.run(body) == "end"
+async def test_a_long_chain_of_asks_does_not_overflow_the_stack(
+    system: ActorSystem, forwarder: Any
+) -> None:
+    refs = [await system.spawn(forwarder) for _ in range(500)]
+    assert await refs[0].ask(Forward(tuple(refs[1:]))) == "end"
 
 
 @pytest.mark.parametrize("forwarder", FORWARDERS)
@@ -579,10 +545,7 @@ class AnyLibrary(Actor[PydanticInc | AttrsInc]):
         return message.value + 2
 
 
-def test_messages_of_pydantic_and_attrs(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(AnyLibrary)
-        free = await system.run_free(free_ask(ref, PydanticInc(value=1)))
-        return free, await ref.ask(AttrsInc(1)), await ref.ask(PydanticInc(value=3))
-
-    assert world.run(body) == (2, 3, 4)
+async def test_messages_of_pydantic_and_attrs(system: ActorSystem) -> None:
+    ref = await system.spawn(AnyLibrary)
+    free = await system.run_free(free_ask(ref, PydanticInc(value=1)))
+    assert (free, await ref.ask(AttrsInc(1)), await ref.ask(PydanticInc(value=3))) == (2, 3, 4)

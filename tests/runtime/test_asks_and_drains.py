@@ -102,28 +102,22 @@ async def failure_of(system: ActorSystem, ref: ActorRef[Any], message: Any) -> A
 # ---------------------------------------------------------------- 1: asks never hang
 
 
-def test_o01_an_ask_whose_handler_raises_completes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker)
-        with pytest.raises(ValueError, match="broken"):
-            await worker.ask(Break())
-        failure = await failure_of(system, worker, Break())
-        assert isinstance(failure, HandlerFailed)
-        return type(failure.cause), await worker.ask(Work())
-
-    assert world.run(body) == (ValueError, 0)
+async def test_o01_an_ask_whose_handler_raises_completes(system: ActorSystem) -> None:
+    worker = await system.spawn(Worker)
+    with pytest.raises(ValueError, match="broken"):
+        await worker.ask(Break())
+    failure = await failure_of(system, worker, Break())
+    assert isinstance(failure, HandlerFailed)
+    assert (type(failure.cause), await worker.ask(Work())) == (ValueError, 0)
 
 
-def test_o01_an_ask_of_an_actor_that_is_killed_completes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker)
-        ask = asyncio.ensure_future(worker.ask(Work(1000)))
-        await asyncio.sleep(1)
-        await worker.stop("now")
-        with pytest.raises(ActorStopped, match="was being handled"):
-            await ask
-
-    world.run(body)
+async def test_o01_an_ask_of_an_actor_that_is_killed_completes(system: ActorSystem) -> None:
+    worker = await system.spawn(Worker)
+    ask = asyncio.ensure_future(worker.ask(Work(1000)))
+    await asyncio.sleep(1)
+    await worker.stop("now")
+    with pytest.raises(ActorStopped, match="was being handled"):
+        await ask
 
 
 @pytest.mark.parametrize("mode", ["current", "now"])
@@ -143,36 +137,27 @@ def test_o01_asks_that_wait_when_their_actor_stops_complete(world: World, mode: 
     assert world.run(body)
 
 
-def test_o01_an_ask_of_an_unknown_type_completes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker)
-        failure = await failure_of(system, worker, Foreign())
-        assert isinstance(failure, Unhandled)
-        await worker.tell(Foreign())
-        # Neither is an end of the actor.
-        return await worker.ask(Work())
-
-    assert world.run(body) == 0
+async def test_o01_an_ask_of_an_unknown_type_completes(system: ActorSystem) -> None:
+    worker = await system.spawn(Worker)
+    failure = await failure_of(system, worker, Foreign())
+    assert isinstance(failure, Unhandled)
+    await worker.tell(Foreign())
+    # Neither is an end of the actor.
+    assert await worker.ask(Work()) == 0
 
 
-def test_o01_an_ask_of_an_unknown_recipient_completes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Worker, "worker")
-        with pytest.raises(ActorNotFound, match="/worker"):
-            await system.ask("/wroker", Work())
-        failure = await failure_of(system, ActorRef.at("/wroker"), Work())
-        return type(failure)
-
-    assert world.run(body) is ActorStopped
+async def test_o01_an_ask_of_an_unknown_recipient_completes(system: ActorSystem) -> None:
+    await system.spawn(Worker, "worker")
+    with pytest.raises(ActorNotFound, match="/worker"):
+        await system.ask("/wroker", Work())
+    failure = await failure_of(system, ActorRef.at("/wroker"), Work())
+    assert type(failure) is ActorStopped
 
 
-def test_o01_an_ask_that_an_interceptor_drops_completes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker, middlewares=[DropAll()])
-        failure = await failure_of(system, worker, Work())
-        return type(failure), "of no interest" in str(failure)
-
-    assert world.run(body) == (MessageDropped, True)
+async def test_o01_an_ask_that_an_interceptor_drops_completes(system: ActorSystem) -> None:
+    worker = await system.spawn(Worker, middlewares=[DropAll()])
+    failure = await failure_of(system, worker, Work())
+    assert (type(failure), "of no interest" in str(failure)) == (MessageDropped, True)
 
 
 @pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
@@ -202,52 +187,41 @@ async def drained(system: ActorSystem) -> float:
     return now() - began
 
 
-def test_o02_a_drain_ends_after_messages_to_unknown_recipients(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Worker, "worker")
-        nobody: ActorRef[Any] = ActorRef.at("/nobody")
-        assert isinstance(await failure_of(system, nobody, Work()), ActorStopped)
-        with pytest.raises(ActorNotFound):
-            await system.tell("/nobody", Work())
-        await system.tell(nobody, Work())
-        return await drained(system)
-
-    assert world.run(body) < 1
+async def test_o02_a_drain_ends_after_messages_to_unknown_recipients(system: ActorSystem) -> None:
+    await system.spawn(Worker, "worker")
+    nobody: ActorRef[Any] = ActorRef.at("/nobody")
+    assert isinstance(await failure_of(system, nobody, Work()), ActorStopped)
+    with pytest.raises(ActorNotFound):
+        await system.tell("/nobody", Work())
+    await system.tell(nobody, Work())
+    assert await drained(system) < 1
 
 
-def test_o02_a_drain_ends_after_an_interceptor_dropped_messages(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker, "worker", middlewares=[DropAll()])
-        ask = asyncio.ensure_future(worker.ask(Work()))
-        for _ in range(3):
-            await worker.tell(Work())
-        await asyncio.sleep(0)
-        took = await drained(system)
-        with pytest.raises(MessageDropped):
-            await ask
-        return took
-
-    assert world.run(body) < 1
+async def test_o02_a_drain_ends_after_an_interceptor_dropped_messages(system: ActorSystem) -> None:
+    worker = await system.spawn(Worker, "worker", middlewares=[DropAll()])
+    ask = asyncio.ensure_future(worker.ask(Work()))
+    for _ in range(3):
+        await worker.tell(Work())
+    await asyncio.sleep(0)
+    took = await drained(system)
+    with pytest.raises(MessageDropped):
+        await ask
+    assert took < 1
 
 
-def test_o02_a_drain_ends_after_a_handler_turned_its_cancellation_into_another_error(
-    world: World,
+async def test_o02_a_drain_ends_after_a_handler_turned_its_cancellation_into_another_error(
+    system: ActorSystem,
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        worker = await system.spawn(Worker, "worker")
-        token = CancellationToken()
-        ask = asyncio.ensure_future(
-            worker.ask(Break(1000), options=SendOptions(cancellation=token))
-        )
-        waiting = asyncio.ensure_future(worker.ask(Work()))
-        await asyncio.sleep(1)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await ask
-        assert await waiting == 0
-        return await drained(system)
-
-    assert world.run(body) < 1
+    worker = await system.spawn(Worker, "worker")
+    token = CancellationToken()
+    ask = asyncio.ensure_future(worker.ask(Break(1000), options=SendOptions(cancellation=token)))
+    waiting = asyncio.ensure_future(worker.ask(Work()))
+    await asyncio.sleep(1)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await ask
+    assert await waiting == 0
+    assert await drained(system) < 1
 
 
 def test_o02_a_drain_ends_after_a_worker_raised(world: World) -> None:
@@ -266,19 +240,16 @@ def test_o02_a_drain_ends_after_a_worker_raised(world: World) -> None:
 # ---------------------------------------------------------------- 3, 4: siblings and starts
 
 
-def test_o03_a_failing_factory_does_not_starve_the_others(world: World) -> None:
+async def test_o03_a_failing_factory_does_not_starve_the_others(system: ActorSystem) -> None:
     def broken() -> Worker:
         text = "no worker today"
         raise ValueError(text)
 
-    async def body(system: ActorSystem) -> Any:
-        spawns: list[Any] = [system.spawn(Worker), system.spawn(broken), system.spawn(Worker)]
-        outcomes: list[Any] = await asyncio.gather(*spawns, return_exceptions=True)
-        first, second, third = outcomes
-        assert isinstance(second, ValueError)
-        return [await first.ask(Work(1)), await third.ask(Work(2))]
-
-    assert world.run(body) == [1, 2]
+    spawns: list[Any] = [system.spawn(Worker), system.spawn(broken), system.spawn(Worker)]
+    outcomes: list[Any] = await asyncio.gather(*spawns, return_exceptions=True)
+    first, second, third = outcomes
+    assert isinstance(second, ValueError)
+    assert [await first.ask(Work(1)), await third.ask(Work(2))] == [1, 2]
 
 
 def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> None:

@@ -138,7 +138,9 @@ def test_a_handler_that_stops_its_actor_gets_no_more_replies_from_it(
     assert world.run(body) == "done"
 
 
-def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(world: World) -> None:
+async def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(
+    system: ActorSystem,
+) -> None:
     class Passing(Actor[str]):
         def __init__(self, to: ActorRef[Any] | None) -> None:
             self.to = to
@@ -150,15 +152,12 @@ def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(world: World)
             await asyncio.sleep(1)
             return message
 
-    async def body(system: ActorSystem) -> str:
-        last: ActorRef[Any] | None = None
-        for _ in range(40):  # the time must not double with each
-            last = await system.spawn(pool(partial(Passing, last), 1))
-        assert last is not None
-        answer: str = await last.ask("through")
-        return answer
-
-    assert world.run(body) == "through"
+    last: ActorRef[Any] | None = None
+    for _ in range(40):  # the time must not double with each
+        last = await system.spawn(pool(partial(Passing, last), 1))
+    assert last is not None
+    answer: str = await last.ask("through")
+    assert answer == "through"
 
 
 class Forwarding(Actor[str]):
@@ -255,18 +254,15 @@ class Waking(Actor[str]):
         await self.wakes.wait()
 
 
-def test_a_restart_lets_handlers_tell_their_own_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> float:
-        wakes = asyncio.Event()
-        ref = await system.spawn(lambda: Waking(wakes), concurrency=3)
-        began = asyncio.get_running_loop().time()
-        waits = ref.ask_nowait("wait")
-        await asyncio.sleep(1)
-        await ref.tell("fail")
-        await waits
-        return asyncio.get_running_loop().time() - began
-
-    assert world.run(body) < 5
+async def test_a_restart_lets_handlers_tell_their_own_actor(system: ActorSystem) -> None:
+    wakes = asyncio.Event()
+    ref = await system.spawn(lambda: Waking(wakes), concurrency=3)
+    began = asyncio.get_running_loop().time()
+    waits = ref.ask_nowait("wait")
+    await asyncio.sleep(1)
+    await ref.tell("fail")
+    await waits
+    assert asyncio.get_running_loop().time() - began < 5
 
 
 class Beating(Actor[str]):
@@ -294,18 +290,17 @@ class Beating(Actor[str]):
             await asyncio.sleep(0.1)
 
 
-def test_what_tasks_of_handlers_that_ended_send_holds_up_no_restart(world: World) -> None:
+async def test_what_tasks_of_handlers_that_ended_send_holds_up_no_restart(
+    system: ActorSystem,
+) -> None:
     log: list[str] = []
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: Beating(log), concurrency=8)
-        await ref.ask("start")
-        await ref.tell("fail")
-        await asyncio.sleep(2)
-        assert log == ["restarted"]
-        await asyncio.sleep(10)
-
-    world.run(body)
+    ref = await system.spawn(lambda: Beating(log), concurrency=8)
+    await ref.ask("start")
+    await ref.tell("fail")
+    await asyncio.sleep(2)
+    assert log == ["restarted"]
+    await asyncio.sleep(10)
 
 
 async def test_a_tell_on_another_loop_is_refused_and_not_delivered() -> None:

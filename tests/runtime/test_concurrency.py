@@ -230,12 +230,9 @@ def test_messages_of_one_sender_begin_in_the_order_they_were_sent(world: World) 
 
 
 @pytest.mark.parametrize("depth", [1, 5, 40])
-def test_a_reentrant_actor_may_ask_itself(world: World, depth: int) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Hub(Log()), reentrant=True)
-        return await ref.ask(Again(0.1, depth))
-
-    assert world.run(body) == 1
+async def test_a_reentrant_actor_may_ask_itself(system: ActorSystem, depth: int) -> None:
+    ref = await system.spawn(lambda: Hub(Log()), reentrant=True)
+    assert await ref.ask(Again(0.1, depth)) == 1
 
 
 def test_a_reentrant_actor_may_ask_itself_in_a_program(world: World) -> None:
@@ -263,14 +260,11 @@ class Relay(Actor[Via]):
         return 1 + await message.path[0].ask(Via(message.path[1:]))
 
 
-def test_two_reentrant_actors_may_ask_each_other(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Relay, "a", reentrant=True)
-        b = await system.spawn(Relay, "b", reentrant=True)
-        crossing = [a.ask(Via((b, a, b, a))), b.ask(Via((a, b, a, b)))]
-        return await asyncio.gather(*crossing)
-
-    assert world.run(body) == [4, 4]
+async def test_two_reentrant_actors_may_ask_each_other(system: ActorSystem) -> None:
+    a = await system.spawn(Relay, "a", reentrant=True)
+    b = await system.spawn(Relay, "b", reentrant=True)
+    crossing = [a.ask(Via((b, a, b, a))), b.ask(Via((a, b, a, b)))]
+    assert await asyncio.gather(*crossing) == [4, 4]
 
 
 # ------------------------------------------------------------ declared by the class
@@ -346,18 +340,15 @@ def test_what_makes_no_sense_is_refused_at_once(
     asyncio.run(main())
 
 
-def test_a_started_instance_may_be_reentrant_too(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        log = Log()
-        ref = await Hub(log).start(concurrency=2)
-        other = await Wide(log).start()
-        got = await asyncio.gather(ref.ask(Again(1.0)), other.ask(Again(1.0)))
-        for each in (ref, other):
-            await each.stop()
-            await each.join()
-        return got
-
-    assert world.run(body) == [1, 2]
+async def test_a_started_instance_may_be_reentrant_too(system: ActorSystem) -> None:
+    log = Log()
+    ref = await Hub(log).start(concurrency=2)
+    other = await Wide(log).start()
+    got = await asyncio.gather(ref.ask(Again(1.0)), other.ask(Again(1.0)))
+    for each in (ref, other):
+        await each.stop()
+        await each.join()
+    assert got == [1, 2]
 
 
 # ------------------------------------------------------------ deadlocks
@@ -375,17 +366,15 @@ def test_w33_asks_that_nobody_is_left_to_handle_are_a_deadlock(world: World) -> 
     assert "declare reentrant=True" in str(error)
 
 
-def test_a_drain_ends_although_an_ask_that_was_given_up_still_waits(world: World) -> None:
+async def test_a_drain_ends_although_an_ask_that_was_given_up_still_waits(
+    system: ActorSystem,
+) -> None:
     """Looking whether the system rests must leave the actor turns to take its mail."""
-
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
-        assert isinstance(await outcome(ref.ask(Again(0.1, 2))), Deadlock)
-        began = asyncio.get_running_loop().time()
-        await system.shutdown("drain", timeout=10)
-        return asyncio.get_running_loop().time() - began
-
-    assert world.run(body) < 5
+    ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
+    assert isinstance(await outcome(ref.ask(Again(0.1, 2))), Deadlock)
+    began = asyncio.get_running_loop().time()
+    await system.shutdown("drain", timeout=10)
+    assert asyncio.get_running_loop().time() - began < 5
 
 
 def test_both_handlers_of_two_may_not_ask_their_own_actor(world: World) -> None:
@@ -399,13 +388,10 @@ def test_both_handlers_of_two_may_not_ask_their_own_actor(world: World) -> None:
     assert sorted(type(each).__name__ for each in got) == ["Deadlock", "int"]
 
 
-def test_a_full_actor_that_waits_for_another_is_no_deadlock(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
-        asks = [ref.ask(Nap(5.0, "slow")), after(1.0, ref.ask(Again(0.0)))]
-        return await asyncio.gather(*asks)
-
-    assert world.run(body) == [("slow", 1), 1]
+async def test_a_full_actor_that_waits_for_another_is_no_deadlock(system: ActorSystem) -> None:
+    ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
+    asks = [ref.ask(Nap(5.0, "slow")), after(1.0, ref.ask(Again(0.0)))]
+    assert await asyncio.gather(*asks) == [("slow", 1), 1]
 
 
 # ------------------------------------------------------------ failures
@@ -450,7 +436,7 @@ def test_two_failures_of_one_instance_are_one_restart(world: World) -> None:
     assert log.events.count("made") == 2
 
 
-def test_resume_leaves_the_instance_and_its_handlers_alone(world: World) -> None:
+async def test_resume_leaves_the_instance_and_its_handlers_alone(system: ActorSystem) -> None:
     log = Log()
 
     class Parent(Actor[Run]):
@@ -469,33 +455,27 @@ def test_resume_leaves_the_instance_and_its_handlers_alone(world: World) -> None
     async def hub_of(parent: Parent) -> Any:
         return parent.hub
 
-    async def body(system: ActorSystem) -> Any:
-        parent = await system.spawn(Parent)
-        hub = await parent.ask(Run(hub_of))
-        slow = begin(hub.ask(Nap(2.0, "slow")))
-        await asyncio.sleep(0.5)
-        assert isinstance(await outcome(hub.ask(Fail())), ValueError)
-        assert await hub.ask(Nap(0.0, "next")) == ("next", 1)
-        return await slow
-
-    assert world.run(body) == ("slow", 1)
+    parent = await system.spawn(Parent)
+    hub = await parent.ask(Run(hub_of))
+    slow = begin(hub.ask(Nap(2.0, "slow")))
+    await asyncio.sleep(0.5)
+    assert isinstance(await outcome(hub.ask(Fail())), ValueError)
+    assert await hub.ask(Nap(0.0, "next")) == ("next", 1)
+    assert await slow == ("slow", 1)
 
 
 @pytest.mark.parametrize("how", [{"reentrant": True}, {"concurrency": 3}])
-def test_a_handler_that_asks_its_actor_during_a_restart_ends_well(
-    world: World, how: dict[str, Any]
+async def test_a_handler_that_asks_its_actor_during_a_restart_ends_well(
+    system: ActorSystem, how: dict[str, Any]
 ) -> None:
     log = Log()
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Hub(log), **how)
-        self_ask = begin(ref.ask(Again(2.0)))
-        await asyncio.sleep(1.0)
-        assert isinstance(await outcome(ref.ask(Fail())), ValueError)
-        new = begin(ref.ask(Nap(0.0, "new")))
-        return await self_ask, await new
-
-    assert world.run(body) == (1, ("new", 2))
+    ref = await system.spawn(lambda: Hub(log), **how)
+    self_ask = begin(ref.ask(Again(2.0)))
+    await asyncio.sleep(1.0)
+    assert isinstance(await outcome(ref.ask(Fail())), ValueError)
+    new = begin(ref.ask(Nap(0.0, "new")))
+    assert (await self_ask, await new) == (1, ("new", 2))
 
 
 def test_tasks_of_a_handler_and_those_it_asks_may_ask_back_during_a_restart(world: World) -> None:
@@ -766,27 +746,24 @@ def test_a_handler_must_not_join_its_own_actor(world: World) -> None:
     assert isinstance(world.run(body), Deadlock)
 
 
-def test_a_stop_policy_lets_the_other_handlers_end(world: World) -> None:
+async def test_a_stop_policy_lets_the_other_handlers_end(system: ActorSystem) -> None:
     class Last(Hub):
         @override
         def stop_policy(self) -> StopPolicy:
             return AfterMessage(Nap(0.0, "quick"))
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Last(Log()), reentrant=True)
-        slow = begin(ref.ask(Nap(3.0, "slow")))
-        await asyncio.sleep(1.0)
-        assert await ref.ask(Nap(0.0, "quick")) == ("quick", 1)
-        await ref.join()
-        return await slow
-
-    assert world.run(body) == ("slow", 1)
+    ref = await system.spawn(lambda: Last(Log()), reentrant=True)
+    slow = begin(ref.ask(Nap(3.0, "slow")))
+    await asyncio.sleep(1.0)
+    assert await ref.ask(Nap(0.0, "quick")) == ("quick", 1)
+    await ref.join()
+    assert await slow == ("slow", 1)
 
 
 # ------------------------------------------------------------ what a handler can do
 
 
-def test_each_handler_sees_its_own_message(world: World) -> None:
+async def test_each_handler_sees_its_own_message(system: ActorSystem) -> None:
     class Reader(Actor[Nap]):
         @handler
         async def nap(self, message: Nap) -> Any:
@@ -794,12 +771,9 @@ def test_each_handler_sees_its_own_message(world: World) -> None:
             await asyncio.sleep(message.seconds)
             return before, self.context.message.headers["n"]
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Reader, reentrant=True)
-        asks = [ref.ask(Nap(3.0 - n), options=SendOptions(headers={"n": n})) for n in range(3)]
-        return await asyncio.gather(*asks)
-
-    assert world.run(body) == [(0, 0), (1, 1), (2, 2)]
+    ref = await system.spawn(Reader, reentrant=True)
+    asks = [ref.ask(Nap(3.0 - n), options=SendOptions(headers={"n": n})) for n in range(3)]
+    assert await asyncio.gather(*asks) == [(0, 0), (1, 1), (2, 2)]
 
 
 user = contextvars.ContextVar("user", default="nobody")
@@ -851,8 +825,8 @@ def test_overlapping_handlers_begin_with_the_context_variables_of_on_started(
     assert {restarts for _found, restarts, _user in after} <= {1, 2}
 
 
-def test_a_worker_that_is_asked_itself_begins_with_the_variables_of_on_started(
-    world: World,
+async def test_a_worker_that_is_asked_itself_begins_with_the_variables_of_on_started(
+    system: ActorSystem,
 ) -> None:
     class Worker(Actor[str]):
         @handler
@@ -861,42 +835,36 @@ def test_a_worker_that_is_asked_itself_begins_with_the_variables_of_on_started(
             user.set(name)
             return found, self.context.self_ref
 
-    async def body(system: ActorSystem) -> Any:
-        _found, worker = await (await system.spawn(pool(Worker, 1))).ask("alice")
-        answers = await asyncio.gather(*(worker.ask(name) for name in ["bob", "carl"]))
-        return [found for found, _worker in [*answers, await worker.ask("dan")]]
-
-    assert world.run(body) == ["nobody"] * 3
+    _found, worker = await (await system.spawn(pool(Worker, 1))).ask("alice")
+    answers = await asyncio.gather(*(worker.ask(name) for name in ["bob", "carl"]))
+    assert [found for found, _worker in [*answers, await worker.ask("dan")]] == ["nobody"] * 3
 
 
-def test_children_belong_to_the_actor_and_end_with_it(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Hub(Log()), "hub", reentrant=True)
+async def test_children_belong_to_the_actor_and_end_with_it(system: ActorSystem) -> None:
+    ref = await system.spawn(lambda: Hub(Log()), "hub", reentrant=True)
 
-        async def spawn(hub: Hub) -> Any:
-            await asyncio.sleep(1.0)
-            return await hub.context.spawn(Relay)
+    async def spawn(hub: Hub) -> Any:
+        await asyncio.sleep(1.0)
+        return await hub.context.spawn(Relay)
 
-        def spawn_free(_hub: Hub) -> Any:
-            return free_sleep(1.0).then(free_spawn(Relay, "free"))
+    def spawn_free(_hub: Hub) -> Any:
+        return free_sleep(1.0).then(free_spawn(Relay, "free"))
 
-        kids = await asyncio.gather(
-            ref.ask(Run(spawn)), ref.ask(Run(spawn)), ref.ask(Perform(spawn_free))
-        )
+    kids = await asyncio.gather(
+        ref.ask(Run(spawn)), ref.ask(Run(spawn)), ref.ask(Perform(spawn_free))
+    )
 
-        async def names(hub: Hub) -> Any:
-            return set(hub.context.children)
+    async def names(hub: Hub) -> Any:
+        return set(hub.context.children)
 
-        assert {kid.name for kid in kids} == await ref.ask(Run(names))
-        assert all(kid.path.startswith("/hub/") for kid in kids)
-        await ref.stop()
-        await ref.join()
-        return [kid.is_alive for kid in kids]
-
-    assert world.run(body) == [False] * 3
+    assert {kid.name for kid in kids} == await ref.ask(Run(names))
+    assert all(kid.path.startswith("/hub/") for kid in kids)
+    await ref.stop()
+    await ref.join()
+    assert [kid.is_alive for kid in kids] == [False] * 3
 
 
-def test_stash_and_unstash_keep_the_order_and_the_limit(world: World) -> None:
+async def test_stash_and_unstash_keep_the_order_and_the_limit(system: ActorSystem) -> None:
     class Gate(Actor[Any]):
         def __init__(self) -> None:
             self.open = False
@@ -927,16 +895,13 @@ def test_stash_and_unstash_keep_the_order_and_the_limit(world: World) -> None:
         def count(self, message: Count) -> int:
             return self.peak
 
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Gate, "gate", concurrency=2)
-        naps = [begin(ref.ask(Nap(1.0, n))) for n in range(5)]
-        await asyncio.sleep(1.0)
-        # Its own handler goes on while what it has put back is handled.
-        assert await ref.ask(Again(1.5)) == 1
-        assert await asyncio.gather(*naps) == list(range(5))
-        return await ref.ask(Count())
-
-    assert world.run(body) == 2
+    ref: ActorRef[Any] = await system.spawn(Gate, "gate", concurrency=2)
+    naps = [begin(ref.ask(Nap(1.0, n))) for n in range(5)]
+    await asyncio.sleep(1.0)
+    # Its own handler goes on while what it has put back is handled.
+    assert await ref.ask(Again(1.5)) == 1
+    assert await asyncio.gather(*naps) == list(range(5))
+    assert await ref.ask(Count()) == 2
 
 
 def test_what_is_stashed_outlives_a_restart_and_not_a_stop(world: World) -> None:

@@ -87,7 +87,9 @@ def test_every_run_ends_in_every_order(trips: list[tuple[str, ...]], free: bool)
     assert verdict.ok, verdict
 
 
-def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(world: World) -> None:
+async def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(
+    system: ActorSystem,
+) -> None:
     class Middle(Actor[str]):
         """Asks the end first, then, itself waited for, the one who waits for it."""
 
@@ -115,12 +117,9 @@ def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(world: 
             await asyncio.sleep(1)
             return "end"
 
-    async def body(system: ActorSystem) -> Any:
-        for actor, name in ((Start, "start"), (Middle, "middle"), (End, "end")):
-            await system.spawn(actor, name)
-        return await (await system.get_actor("/start")).ask("go")
-
-    assert world.run(body) == "told"
+    for actor, name in ((Start, "start"), (Middle, "middle"), (End, "end")):
+        await system.spawn(actor, name)
+    assert await (await system.get_actor("/start")).ask("go") == "told"
 
 
 def test_an_ask_under_a_timeout_of_asyncio_is_no_deadlock(
@@ -196,18 +195,15 @@ class Asks(Actor[Any]):
 
 
 @pytest.mark.parametrize("way", ASIDE, ids=lambda way: way.__name__)
-def test_a_self_ask_beside_the_handler_ends_with_its_timeout_and_the_actor_goes_on(
-    world: World, way: Any
+async def test_a_self_ask_beside_the_handler_ends_with_its_timeout_and_the_actor_goes_on(
+    system: ActorSystem, way: Any
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: Asks(way, 5))
-        with pytest.raises(AskTimeout):
-            await ref.ask("go")
-        assert await ref.ask("on") == "on"
-        overlapping = await system.spawn(lambda: Asks(way, None), reentrant=True)
-        assert await overlapping.ask("go") == "ping"
-
-    world.run(body)
+    ref = await system.spawn(lambda: Asks(way, 5))
+    with pytest.raises(AskTimeout):
+        await ref.ask("go")
+    assert await ref.ask("on") == "on"
+    overlapping = await system.spawn(lambda: Asks(way, None), reentrant=True)
+    assert await overlapping.ask("go") == "ping"
 
 
 @pytest.mark.parametrize("way", ASIDE, ids=lambda way: way.__name__)

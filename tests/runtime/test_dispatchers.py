@@ -101,21 +101,18 @@ def test_one_message_at_a_time_in_the_order_they_were_sent(world: World) -> None
         assert seen[:50] == list(range(50))
 
 
-def test_a_program_or_coroutine_that_it_returns_runs_on_the_loop(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
+async def test_a_program_or_coroutine_that_it_returns_runs_on_the_loop(system: ActorSystem) -> None:
+    ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
 
-        def sleeping(_actor: Blocking) -> Any:
-            return free_sleep(1.0).then(pure("slept"))
+    def sleeping(_actor: Blocking) -> Any:
+        return free_sleep(1.0).then(pure("slept"))
 
-        async def awaiting(_actor: Blocking) -> Any:
-            await asyncio.sleep(1.0)
-            return asyncio.get_running_loop() is system_of(system).loop
+    async def awaiting(_actor: Blocking) -> Any:
+        await asyncio.sleep(1.0)
+        return asyncio.get_running_loop() is system_of(system).loop
 
-        program = await ref.ask(Work(sleeping))
-        return program, await ref.ask(Work(awaiting))
-
-    assert world.run(body) == ("slept", True)
+    program = await ref.ask(Work(sleeping))
+    assert (program, await ref.ask(Work(awaiting))) == ("slept", True)
 
 
 def test_what_it_raises_is_dealt_with_as_anywhere(world: World) -> None:
@@ -145,24 +142,21 @@ def test_what_it_raises_is_dealt_with_as_anywhere(world: World) -> None:
     assert isinstance(error, HandlerFailed)
 
 
-def test_it_reads_its_envelope_and_no_other_s(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
-        other = Blocking()
-        plain: ActorRef[Any] = await system.spawn(lambda: other)
-        await plain.ask(Work(1))
+async def test_it_reads_its_envelope_and_no_other_s(system: ActorSystem) -> None:
+    ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
+    other = Blocking()
+    plain: ActorRef[Any] = await system.spawn(lambda: other)
+    await plain.ask(Work(1))
 
-        def look(actor: Blocking) -> Any:
-            with pytest.raises(RuntimeError, match=r"context\.message: /sim/Blocking"):
-                other.context.message  # noqa: B018 - it raises
-            return actor.context.message.headers["n"]
+    def look(actor: Blocking) -> Any:
+        with pytest.raises(RuntimeError, match=r"context\.message: /sim/Blocking"):
+            other.context.message  # noqa: B018 - it raises
+        return actor.context.message.headers["n"]
 
-        return await ref.ask(Work(look), options=SendOptions(headers={"n": 7}))
-
-    assert world.run(body) == 7
+    assert await ref.ask(Work(look), options=SendOptions(headers={"n": 7})) == 7
 
 
-def test_streams_and_stash_work_beside_threads(world: World) -> None:
+async def test_streams_and_stash_work_beside_threads(system: ActorSystem) -> None:
     class Shop(Blocking):
         @override
         def on_receive(self, message: Any) -> Any:
@@ -171,72 +165,59 @@ def test_streams_and_stash_work_beside_threads(world: World) -> None:
                 return unstash_all()
             return pure(message) if self.open else stash()
 
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Shop, dispatcher="thread")
-        items = [item async for item in ref.ask_stream(Items())]
-        early = asyncio.ensure_future(ref.ask("early"))
-        await ref.ask(Work("x"))
-        await ref.ask("open")
-        return items, await early
-
-    assert world.run(body) == ([0, 1, 2], "early")
+    ref: ActorRef[Any] = await system.spawn(Shop, dispatcher="thread")
+    items = [item async for item in ref.ask_stream(Items())]
+    early = asyncio.ensure_future(ref.ask("early"))
+    await ref.ask(Work("x"))
+    await ref.ask("open")
+    assert (items, await early) == ([0, 1, 2], "early")
 
 
-def test_a_catch_all_runs_in_a_thread_too(world: World) -> None:
+async def test_a_catch_all_runs_in_a_thread_too(system: ActorSystem) -> None:
     class All(Actor[Any]):
         @override
         def on_receive(self, message: Any) -> Any:
             return message + 1
 
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(All, dispatcher="thread")
-        return await ref.ask(1)
-
-    assert world.run(body) == 2
+    ref: ActorRef[Any] = await system.spawn(All, dispatcher="thread")
+    assert await ref.ask(1) == 2
 
 
-def test_threads_of_one_actor_overlap_if_that_is_declared(world: World) -> None:
+async def test_threads_of_one_actor_overlap_if_that_is_declared(system: ActorSystem) -> None:
     class Wide(Actor[Any], concurrency=2):
         @override
         def on_receive(self, message: Any) -> Any:
             return message
 
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Wide, dispatcher="thread")
-        return await asyncio.gather(*[ref.ask(n) for n in range(20)])
-
-    assert world.run(body) == list(range(20))
+    ref: ActorRef[Any] = await system.spawn(Wide, dispatcher="thread")
+    assert await asyncio.gather(*[ref.ask(n) for n in range(20)]) == list(range(20))
 
 
 @in_one_world
-def test_w14_an_actor_of_coroutines_alone_is_refused(world: World) -> None:
+async def test_w14_an_actor_of_coroutines_alone_is_refused(system: ActorSystem) -> None:
     class Loopy(Actor[Work]):
         @handler
         async def work(self, message: Work) -> None: ...
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match="Loopy has only `async def` handlers, which run on"):
-            await system.spawn(Loopy, dispatcher="thread")
-        with pytest.raises(ValueError, match="dispatcher must be one of 'thread', got 'io'"):
-            await system.spawn(Blocking, dispatcher="io")
-        assert not system_of(system).cells
-
-    world.run(body)
+    with pytest.raises(TypeError, match="Loopy has only `async def` handlers, which run on"):
+        await system.spawn(Loopy, dispatcher="thread")
+    with pytest.raises(ValueError, match="dispatcher must be one of 'thread', got 'io'"):
+        await system.spawn(Blocking, dispatcher="io")
+    assert not system_of(system).cells
 
 
-def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(world: World) -> None:
+async def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(
+    system: ActorSystem,
+) -> None:
     class Mixed(Blocking):
         @handler
         async def asks(self, message: Guarded) -> Any:
             child: ActorRef[Any] = await self.context.spawn(Blocking)
             return await child.ask(Work("child")), child.is_alive
 
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Mixed, dispatcher="thread")
-        got = await ref.ask(Guarded(False))
-        return got, await ref.ask(Work(2))
-
-    assert world.run(body) == (("child", True), 2)
+    ref: ActorRef[Any] = await system.spawn(Mixed, dispatcher="thread")
+    got = await ref.ask(Guarded(False))
+    assert (got, await ref.ask(Work(2))) == (("child", True), 2)
 
 
 def _never(message: Any) -> Any: ...
@@ -269,67 +250,65 @@ OF_THE_LOOP: dict[str, Callable[[Any, ActorRef[Any]], Any]] = {
 
 @in_one_of_each
 @pytest.mark.parametrize("what", OF_THE_LOOP)
-def test_what_belongs_to_the_loop_is_refused_in_a_thread(world: World, what: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Watchful, dispatcher="thread")
-        seen = Watchful()
-        other: ActorRef[Any] = await system.spawn(lambda: seen)
+async def test_what_belongs_to_the_loop_is_refused_in_a_thread(
+    system: ActorSystem, what: str
+) -> None:
+    ref: ActorRef[Any] = await system.spawn(Watchful, dispatcher="thread")
+    seen = Watchful()
+    other: ActorRef[Any] = await system.spawn(lambda: seen)
 
-        def misuse(actor: Watchful) -> Any:
-            with pytest.raises(RuntimeError, match=r"tell_threadsafe.*return a program"):
-                OF_THE_LOOP[what](actor, other)
+    def misuse(actor: Watchful) -> Any:
+        with pytest.raises(RuntimeError, match=r"tell_threadsafe.*return a program"):
+            OF_THE_LOOP[what](actor, other)
 
+    await ref.ask(Work(misuse))
+    await asyncio.sleep(10.0)
+    await other.stop()
+    await other.join()
+    # Neither did it begin: nothing was sent, scheduled or watched.
+    assert await ref.ask(Work(how_many)) == 2
+    assert [message for message in seen.seen if message == "x"] == []
+
+
+async def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(
+    system: ActorSystem,
+) -> None:
+    heard: list[Any] = []
+    ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
+    with system.events.subscribe(heard.append, Started) as subscription:
+
+        async def begin(actor: Blocking) -> Any:
+            once = actor.context.schedule_once(1.0, Work("once"))
+            return once, actor.context.every(2.0, Work("every"))
+
+        def misuse(_actor: Blocking) -> Any:
+            for each in (once, every, subscription):
+                with pytest.raises(RuntimeError, match=r"cancel: .*runs on another event loop"):
+                    each.cancel()
+
+        once, every = await ref.ask(Work(begin))
         await ref.ask(Work(misuse))
-        await asyncio.sleep(10.0)
-        await other.stop()
-        await other.join()
-        # Neither did it begin: nothing was sent, scheduled or watched.
-        assert await ref.ask(Work(how_many)) == 2
-        return [message for message in seen.seen if message == "x"]
-
-    assert world.run(body) == []
+        await system.spawn(Blocking, "heard")
+        await asyncio.sleep(2.5)
+        every.cancel()
+    assert (len(heard), (await ref.ask(Work(everything)))[2:4]) == (1, ["once", "every"])
 
 
-def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        heard: list[Any] = []
-        ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
-        with system.events.subscribe(heard.append, Started) as subscription:
+async def test_a_thread_tells_its_own_actor_and_others(system: ActorSystem) -> None:
+    ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
+    other: ActorRef[Any] = await system.spawn(Blocking)
 
-            async def begin(actor: Blocking) -> Any:
-                once = actor.context.schedule_once(1.0, Work("once"))
-                return once, actor.context.every(2.0, Work("every"))
+    def tell(actor: Blocking) -> Any:
+        for to in (actor.context.self_ref, other):
+            to.tell_threadsafe(Work("told"))
+            to.tell_threadsafe(Work("twice"))
 
-            def misuse(_actor: Blocking) -> Any:
-                for each in (once, every, subscription):
-                    with pytest.raises(RuntimeError, match=r"cancel: .*runs on another event loop"):
-                        each.cancel()
-
-            once, every = await ref.ask(Work(begin))
-            await ref.ask(Work(misuse))
-            await system.spawn(Blocking, "heard")
-            await asyncio.sleep(2.5)
-            every.cancel()
-        return len(heard), (await ref.ask(Work(everything)))[2:4]
-
-    assert world.run(body) == (1, ["once", "every"])
-
-
-def test_a_thread_tells_its_own_actor_and_others(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
-        other: ActorRef[Any] = await system.spawn(Blocking)
-
-        def tell(actor: Blocking) -> Any:
-            for to in (actor.context.self_ref, other):
-                to.tell_threadsafe(Work("told"))
-                to.tell_threadsafe(Work("twice"))
-
-        await ref.ask(Work(tell))
-        await asyncio.sleep(1.0)
-        return (await ref.ask(Work(everything)))[1:3], (await other.ask(Work(everything)))[:2]
-
-    assert world.run(body) == (["told", "twice"], ["told", "twice"])
+    await ref.ask(Work(tell))
+    await asyncio.sleep(1.0)
+    assert ((await ref.ask(Work(everything)))[1:3], (await other.ask(Work(everything)))[:2]) == (
+        ["told", "twice"],
+        ["told", "twice"],
+    )
 
 
 def test_what_it_returns_does_on_the_loop_what_it_may_not(world: World) -> None:

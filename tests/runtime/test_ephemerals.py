@@ -159,7 +159,7 @@ def test_one_that_has_ended_says_who_asked_it_to(world: World) -> None:
     assert "/shop#" in by_run
 
 
-def test_a_function_makes_the_actor(world: World) -> None:
+async def test_a_function_makes_the_actor(system: ActorSystem) -> None:
     class Adds(Actor[Work]):
         def __init__(self, n: int) -> None:
             self.n = n
@@ -168,10 +168,7 @@ def test_a_function_makes_the_actor(world: World) -> None:
         def work(self, message: Work) -> int:
             return self.n + message.n
 
-    async def main(system: ActorSystem) -> Any:
-        return await seconds_of(system, free_ask(lambda: Adds(40), Work(2)))
-
-    assert world.run(main) == (42, 0)
+    assert await seconds_of(system, free_ask(lambda: Adds(40), Work(2))) == (42, 0)
 
 
 @KINDS
@@ -376,16 +373,13 @@ def test_a_handler_goes_on_when_the_one_that_stopped_it_has_ended(world: World, 
     assert log == ["stop parent", {}]
 
 
-def test_actors_may_ask_them_while_the_system_drains(world: World) -> None:
-    async def main(system: ActorSystem) -> Any:
-        boss = await system.spawn(Runs, "boss")
-        asks = gather([free_ask(Quick, Work(n)) for n in range(40)])
-        reply = boss.ask_nowait(free_sleep(5).then(asks))
-        await asyncio.sleep(1)
-        await system.shutdown("drain")
-        return await reply
-
-    assert world.run(main) == list(range(40))
+async def test_actors_may_ask_them_while_the_system_drains(system: ActorSystem) -> None:
+    boss = await system.spawn(Runs, "boss")
+    asks = gather([free_ask(Quick, Work(n)) for n in range(40)])
+    reply = boss.ask_nowait(free_sleep(5).then(asks))
+    await asyncio.sleep(1)
+    await system.shutdown("drain")
+    assert await reply == list(range(40))
 
 
 # ---------------------------------------------------------------- what is seen of it

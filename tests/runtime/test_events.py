@@ -108,26 +108,23 @@ async def quiet() -> None:
 # ---------------------------------------------------------------- each kind, once
 
 
-def test_an_asks_life_is_told_in_order(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, "worker")
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        assert await ref.ask(Job(7)) == 7
-        assert names(seen) == ["Sent", "Delivered", "Replied"]
-        assert {event.span for event in seen} == {seen[0].span}
-        assert {event.message for event in seen} == {Job(7)}
-        assert {event.target for event in seen} == {"/worker"}
-        assert seen[2].reply == 7
-        assert seen[0].at <= seen[1].at <= seen[2].at
-        assert seen[0].sender is None
-        assert seen[0].parent is None
-        assert seen[0].envelope.kind == "ask"
-
-    world.run(body)
+async def test_an_asks_life_is_told_in_order(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, "worker")
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    assert await ref.ask(Job(7)) == 7
+    assert names(seen) == ["Sent", "Delivered", "Replied"]
+    assert {event.span for event in seen} == {seen[0].span}
+    assert {event.message for event in seen} == {Job(7)}
+    assert {event.target for event in seen} == {"/worker"}
+    assert seen[2].reply == 7
+    assert seen[0].at <= seen[1].at <= seen[2].at
+    assert seen[0].sender is None
+    assert seen[0].parent is None
+    assert seen[0].envelope.kind == "ask"
 
 
-def test_every_message_ends_once(world: World) -> None:
+async def test_every_message_ends_once(system: ActorSystem) -> None:
     """Each span has one Sent and one end, whatever becomes of the message."""
 
     class Drops(Middleware):
@@ -135,84 +132,78 @@ def test_every_message_ends_once(world: World) -> None:
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             ctx.drop("not today")
 
-    async def body(system: ActorSystem) -> None:
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        ref = await system.spawn(Worker, "worker")
-        other: ActorRef[Any] = ref
-        dropping = await system.spawn(Worker, middlewares=[Drops()])
-        small = await system.spawn(Worker, mailbox=MemoryMailbox(1, overflow="reject"))
-        await ref.tell(Job(1))
-        await ref.tell(Job(ValueError("told")))
-        with pytest.raises(ValueError, match="asked"):
-            await ref.ask(Job(ValueError("asked")))
-        with pytest.raises(Unhandled):
-            await other.ask("nonsense")
-        await other.tell("nonsense")
-        with pytest.raises(MessageDropped):
-            await dropping.ask(Job(1))
-        await dropping.tell(Job(1))
-        busy = asyncio.ensure_future(small.ask(Job(9.0)))
-        await asyncio.sleep(1)
-        await small.tell(Job(2))
-        with pytest.raises(MailboxFull):
-            await small.tell(Job(3))
-        with pytest.raises(MailboxFull):
-            await small.ask(Job(4))
-        await busy
-        await quiet()
-        slow = ref.ask_nowait(Job(9.0))
-        await asyncio.sleep(1)
-        late = ref.ask_nowait(Job(5))
-        await ref.tell(Job(6))
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        for reply in (slow, late):
-            with pytest.raises(ActorStopped):
-                await reply
-        await ref.tell(Job(8))
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    ref = await system.spawn(Worker, "worker")
+    other: ActorRef[Any] = ref
+    dropping = await system.spawn(Worker, middlewares=[Drops()])
+    small = await system.spawn(Worker, mailbox=MemoryMailbox(1, overflow="reject"))
+    await ref.tell(Job(1))
+    await ref.tell(Job(ValueError("told")))
+    with pytest.raises(ValueError, match="asked"):
+        await ref.ask(Job(ValueError("asked")))
+    with pytest.raises(Unhandled):
+        await other.ask("nonsense")
+    await other.tell("nonsense")
+    with pytest.raises(MessageDropped):
+        await dropping.ask(Job(1))
+    await dropping.tell(Job(1))
+    busy = asyncio.ensure_future(small.ask(Job(9.0)))
+    await asyncio.sleep(1)
+    await small.tell(Job(2))
+    with pytest.raises(MailboxFull):
+        await small.tell(Job(3))
+    with pytest.raises(MailboxFull):
+        await small.ask(Job(4))
+    await busy
+    await quiet()
+    slow = ref.ask_nowait(Job(9.0))
+    await asyncio.sleep(1)
+    late = ref.ask_nowait(Job(5))
+    await ref.tell(Job(6))
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    for reply in (slow, late):
         with pytest.raises(ActorStopped):
-            await ref.ask(Job(9))
-        await quiet()
-        sent = Counter(event.span for event in of(seen, Sent))
-        assert set(sent.values()) == {1}
-        ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
-        assert ends == sent, sent - ends
-        begun = Counter(event.span for event in of(seen, Delivered))
-        assert set(begun.values()) == {1}
-        dead = [event.message for event in of(seen, DeadLettered)]
-        assert Counter(map(repr, dead)) == Counter(
-            map(repr, ["nonsense", Job(1), Job(6), Job(8)]),
-        )
-
-    world.run(body)
-
-
-def test_a_message_that_waits_for_room_ends_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        await ref.tell(Job(9.0))
-        await asyncio.sleep(1)
-        waiting = [asyncio.ensure_future(ref.tell(Job(n))) for n in range(3)]
-        waiting.append(asyncio.ensure_future(system.run_free(free_tell(ref, Job(3)))))
-        waiting.append(asyncio.ensure_future(ref.ask(Job(4))))
-        await asyncio.sleep(1)
-        await ref.stop("now")
-        ends = await asyncio.gather(*waiting, return_exceptions=True)
-        assert Counter(map(type, ends)) == {type(None): 1, ActorStopped: 4}
-        await quiet()
-        sent = Counter(event.span for event in of(seen, Sent))
-        ended = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
-        assert len(sent) == 6
-        assert ended == sent, sent - ended
-        assert len(of(seen, DeadLettered)) == 1
-
-    world.run(body)
+            await reply
+    await ref.tell(Job(8))
+    with pytest.raises(ActorStopped):
+        await ref.ask(Job(9))
+    await quiet()
+    sent = Counter(event.span for event in of(seen, Sent))
+    assert set(sent.values()) == {1}
+    ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
+    assert ends == sent, sent - ends
+    begun = Counter(event.span for event in of(seen, Delivered))
+    assert set(begun.values()) == {1}
+    dead = [event.message for event in of(seen, DeadLettered)]
+    assert Counter(map(repr, dead)) == Counter(
+        map(repr, ["nonsense", Job(1), Job(6), Job(8)]),
+    )
 
 
-def test_a_tell_that_would_wait_for_ever_ends_once(world: World) -> None:
+async def test_a_message_that_waits_for_room_ends_once(system: ActorSystem) -> None:
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    await ref.tell(Job(9.0))
+    await asyncio.sleep(1)
+    waiting = [asyncio.ensure_future(ref.tell(Job(n))) for n in range(3)]
+    waiting.append(asyncio.ensure_future(system.run_free(free_tell(ref, Job(3)))))
+    waiting.append(asyncio.ensure_future(ref.ask(Job(4))))
+    await asyncio.sleep(1)
+    await ref.stop("now")
+    ends = await asyncio.gather(*waiting, return_exceptions=True)
+    assert Counter(map(type, ends)) == {type(None): 1, ActorStopped: 4}
+    await quiet()
+    sent = Counter(event.span for event in of(seen, Sent))
+    ended = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
+    assert len(sent) == 6
+    assert ended == sent, sent - ended
+    assert len(of(seen, DeadLettered)) == 1
+
+
+async def test_a_tell_that_would_wait_for_ever_ends_once(system: ActorSystem) -> None:
     class Full(Actor[Job | str | float]):
         @handler
         def job(self, message: Job) -> Any:
@@ -229,22 +220,19 @@ def test_a_tell_that_would_wait_for_ever_ends_once(world: World) -> None:
             ref = self.context.self_ref
             return free_tell(ref, Job(1)).then(free_tell(ref, Job(2)))
 
-    async def body(system: ActorSystem) -> None:
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        ref: ActorRef[Any] = await system.spawn(Full, mailbox=MemoryMailbox(1))
-        await ref.ask("")
-        with pytest.raises(Deadlock):
-            await ref.ask(1.0)
-        await quiet()
-        sent = Counter(event.span for event in of(seen, Sent))
-        ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
-        assert ends == sent, sent - ends
-
-    world.run(body)
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    ref: ActorRef[Any] = await system.spawn(Full, mailbox=MemoryMailbox(1))
+    await ref.ask("")
+    with pytest.raises(Deadlock):
+        await ref.ask(1.0)
+    await quiet()
+    sent = Counter(event.span for event in of(seen, Sent))
+    ends = Counter(event.span for event in of(seen, Replied, HandlerRaised, Dropped))
+    assert ends == sent, sent - ends
 
 
-def test_an_actors_life_is_told_once(world: World) -> None:
+async def test_an_actors_life_is_told_once(system: ActorSystem) -> None:
     class Waits(Worker):
         @override
         async def on_started(self) -> None:
@@ -255,47 +243,44 @@ def test_an_actors_life_is_told_once(world: World) -> None:
         def on_started(self) -> None:
             raise KeyError("start")
 
-    async def body(system: ActorSystem) -> None:
-        seen: list[Any] = []
-        with system.events.subscribe(seen.append, Started, Stopped, SpawnFailed, Restarted):
-            plain = await system.spawn(Worker, "plain")
-            await system.spawn(Waits, "waits")
-            with pytest.raises(KeyError):
-                await system.spawn(Fails, "fails")
-            assert [(type(event), event.target) for event in seen] == [
-                (Started, "/plain"),
-                (Started, "/waits"),
-                (SpawnFailed, "/fails"),
-                (Stopped, "/fails"),
-            ]
-            assert isinstance(seen[2].error, KeyError)
-            seen.clear()
-            with pytest.raises(ValueError, match="x"):
-                await plain.ask(Job(ValueError("x")))
-            await plain.ask(Job())
-            assert [(type(event), event.target) for event in seen] == [(Restarted, "/plain")]
-            assert isinstance(seen[0].error, ValueError)
-            seen.clear()
-            await plain.stop()
-            await plain.join()
-            assert [(type(event), event.target) for event in seen] == [(Stopped, "/plain")]
-            assert "asked to stop" in seen[0].reason
-            seen.clear()
-            workers = await system.spawn(pool(Worker, 2), "pool")
-            assert sorted(event.target for event in of(seen, Started)) == [
-                "/pool",
-                "/pool/1",
-                "/pool/2",
-            ]
-            await workers.stop()
-            await workers.join()
-            assert sorted(event.target for event in of(seen, Stopped)) == [
-                "/pool",
-                "/pool/1",
-                "/pool/2",
-            ]
-
-    world.run(body)
+    seen: list[Any] = []
+    with system.events.subscribe(seen.append, Started, Stopped, SpawnFailed, Restarted):
+        plain = await system.spawn(Worker, "plain")
+        await system.spawn(Waits, "waits")
+        with pytest.raises(KeyError):
+            await system.spawn(Fails, "fails")
+        assert [(type(event), event.target) for event in seen] == [
+            (Started, "/plain"),
+            (Started, "/waits"),
+            (SpawnFailed, "/fails"),
+            (Stopped, "/fails"),
+        ]
+        assert isinstance(seen[2].error, KeyError)
+        seen.clear()
+        with pytest.raises(ValueError, match="x"):
+            await plain.ask(Job(ValueError("x")))
+        await plain.ask(Job())
+        assert [(type(event), event.target) for event in seen] == [(Restarted, "/plain")]
+        assert isinstance(seen[0].error, ValueError)
+        seen.clear()
+        await plain.stop()
+        await plain.join()
+        assert [(type(event), event.target) for event in seen] == [(Stopped, "/plain")]
+        assert "asked to stop" in seen[0].reason
+        seen.clear()
+        workers = await system.spawn(pool(Worker, 2), "pool")
+        assert sorted(event.target for event in of(seen, Started)) == [
+            "/pool",
+            "/pool/1",
+            "/pool/2",
+        ]
+        await workers.stop()
+        await workers.join()
+        assert sorted(event.target for event in of(seen, Stopped)) == [
+            "/pool",
+            "/pool/1",
+            "/pool/2",
+        ]
 
 
 def test_a_crash_tells_of_stops_and_of_no_failure() -> None:
@@ -319,30 +304,28 @@ def test_a_crash_tells_of_stops_and_of_no_failure() -> None:
 
 @pytest.mark.parametrize("kind", [Worker, FreeWorker])
 @pytest.mark.parametrize("options", [{}, {"reentrant": True}])
-def test_spans_link_asks_to_existing_refs(world: World, kind: Any, options: Any) -> None:
+async def test_spans_link_asks_to_existing_refs(
+    system: ActorSystem, kind: Any, options: Any
+) -> None:
     """W30: the span travels with the message, not with a context variable."""
-
-    async def body(system: ActorSystem) -> None:
-        a: ActorRef[Any] = await system.spawn(kind, "a", **options)
-        b: ActorRef[Any] = await system.spawn(kind, "b", **options)
-        c: ActorRef[Any] = await system.spawn(kind, "c")
-        seen: list[Any] = []
-        system.events.subscribe(seen.append, Sent)
-        assert await a.ask(Job(b, c)) == 1
-        await asyncio.gather(*(a.ask(Job(b, n)) for n in range(3)))
-        first, second = seen[:2]
-        assert (first.target, first.parent, first.sender) == ("/a", None, None)
-        assert (second.target, second.parent, second.sender) == ("/b", first.span, "/a")
-        spans = {event.span: event for event in seen}
-        assert len(spans) == len(seen) == 9
-        for event in seen:
-            if event.target == "/b":
-                assert spans[event.parent].message.then == event.message.what
-
-    world.run(body)
+    a: ActorRef[Any] = await system.spawn(kind, "a", **options)
+    b: ActorRef[Any] = await system.spawn(kind, "b", **options)
+    c: ActorRef[Any] = await system.spawn(kind, "c")
+    seen: list[Any] = []
+    system.events.subscribe(seen.append, Sent)
+    assert await a.ask(Job(b, c)) == 1
+    await asyncio.gather(*(a.ask(Job(b, n)) for n in range(3)))
+    first, second = seen[:2]
+    assert (first.target, first.parent, first.sender) == ("/a", None, None)
+    assert (second.target, second.parent, second.sender) == ("/b", first.span, "/a")
+    spans = {event.span: event for event in seen}
+    assert len(spans) == len(seen) == 9
+    for event in seen:
+        if event.target == "/b":
+            assert spans[event.parent].message.then == event.message.what
 
 
-def test_spans_link_what_pools_streams_timers_and_stashes_send(world: World) -> None:
+async def test_spans_link_what_pools_streams_timers_and_stashes_send(system: ActorSystem) -> None:
     @dataclass(frozen=True)
     class Go(Message[Any]):
         how: str
@@ -372,61 +355,55 @@ def test_spans_link_what_pools_streams_timers_and_stashes_send(world: World) -> 
                 await self.other.tell(Job(6))
             return None
 
-    async def body(system: ActorSystem) -> None:
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        Starts.other = await system.spawn(Worker, "other")
-        ref: ActorRef[Any] = await system.spawn(Starts, "starts")
-        workers: ActorRef[Any] = await system.spawn(pool(Starts, 2), "pool")
-        for how in ("stream", "program", "timer", "context timer"):
-            await ref.ask(Go(how))
-            await asyncio.sleep(10)
-        stashed = ref.ask_nowait(Go("stash"))
-        await asyncio.sleep(1)
-        await ref.ask(Go("unstash"))
-        await stashed
-        await workers.tell(Go("tell"))
-        await quiet()
-        sent = {event.span: event for event in of(seen, Sent)}
-        causes = [
-            (sent[event.parent].message.how, event.message.what)
-            for event in of(seen, Sent)
-            if event.parent is not None and event.target == "/other"
-        ]
-        assert causes == [
-            ("stream", 2),
-            ("program", 2),
-            ("timer", 3),
-            ("context timer", 4),
-            ("stash", 5),
-            ("tell", 6),
-        ]
-        begun = Counter(event.message for event in of(seen, Delivered))
-        assert begun[Go("stash")] == 2
-        assert Counter(event.message for event in of(seen, Replied))[Go("stash")] == 1
-
-    world.run(body)
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    Starts.other = await system.spawn(Worker, "other")
+    ref: ActorRef[Any] = await system.spawn(Starts, "starts")
+    workers: ActorRef[Any] = await system.spawn(pool(Starts, 2), "pool")
+    for how in ("stream", "program", "timer", "context timer"):
+        await ref.ask(Go(how))
+        await asyncio.sleep(10)
+    stashed = ref.ask_nowait(Go("stash"))
+    await asyncio.sleep(1)
+    await ref.ask(Go("unstash"))
+    await stashed
+    await workers.tell(Go("tell"))
+    await quiet()
+    sent = {event.span: event for event in of(seen, Sent)}
+    causes = [
+        (sent[event.parent].message.how, event.message.what)
+        for event in of(seen, Sent)
+        if event.parent is not None and event.target == "/other"
+    ]
+    assert causes == [
+        ("stream", 2),
+        ("program", 2),
+        ("timer", 3),
+        ("context timer", 4),
+        ("stash", 5),
+        ("tell", 6),
+    ]
+    begun = Counter(event.message for event in of(seen, Delivered))
+    assert begun[Go("stash")] == 2
+    assert Counter(event.message for event in of(seen, Replied))[Go("stash")] == 1
 
 
-def test_a_streamed_reply_is_one_reply(world: World) -> None:
+async def test_a_streamed_reply_is_one_reply(system: ActorSystem) -> None:
     class Streams(Actor[Job]):
         @handler
         async def job(self, message: Job) -> AsyncIterator[int]:
             for number in range(message.what):
                 yield number
 
-    async def body(system: ActorSystem) -> None:
-        ref: ActorRef[Any] = await system.spawn(Streams)
-        seen: list[Any] = []
-        system.events.subscribe(seen.append)
-        assert [item async for item in ref.ask_stream(Job(3))] == [0, 1, 2]
-        async for _ in ref.ask_stream(Job(1000), credits=1):
-            break
-        await quiet()
-        assert names(seen) == ["Sent", "Delivered", "Replied"] * 2
-        assert [event.reply for event in of(seen, Replied)] == [None, None]
-
-    world.run(body)
+    ref: ActorRef[Any] = await system.spawn(Streams)
+    seen: list[Any] = []
+    system.events.subscribe(seen.append)
+    assert [item async for item in ref.ask_stream(Job(3))] == [0, 1, 2]
+    async for _ in ref.ask_stream(Job(1000), credits=1):
+        break
+    await quiet()
+    assert names(seen) == ["Sent", "Delivered", "Replied"] * 2
+    assert [event.reply for event in of(seen, Replied)] == [None, None]
 
 
 # ---------------------------------------------------------------- nobody listens
@@ -468,25 +445,22 @@ def test_nothing_is_built_while_nobody_listens(
     world.run(body)
 
 
-def test_only_wanted_kinds_are_told(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        messages: list[Any] = []
-        replies: list[Any] = []
-        first = system.events.subscribe(messages.append, MessageEvent)
-        second = system.events.subscribe(replies.append, Replied, Stopped)
-        await ref.ask(Job(1))
-        assert names(messages) == ["Sent", "Delivered", "Replied"]
-        assert names(replies) == ["Replied"]
-        first.cancel()
-        first.cancel()
-        await ref.ask(Job(2))
-        second.cancel()
-        await ref.ask(Job(3))
-        assert len(messages) == 3
-        assert len(replies) == 2
-
-    world.run(body)
+async def test_only_wanted_kinds_are_told(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    messages: list[Any] = []
+    replies: list[Any] = []
+    first = system.events.subscribe(messages.append, MessageEvent)
+    second = system.events.subscribe(replies.append, Replied, Stopped)
+    await ref.ask(Job(1))
+    assert names(messages) == ["Sent", "Delivered", "Replied"]
+    assert names(replies) == ["Replied"]
+    first.cancel()
+    first.cancel()
+    await ref.ask(Job(2))
+    second.cancel()
+    await ref.ask(Job(3))
+    assert len(messages) == 3
+    assert len(replies) == 2
 
 
 # ---------------------------------------------------------------- listening changes nothing
@@ -542,30 +516,26 @@ async def _work(system: ActorSystem, log: list[Any], listen: Any) -> None:
     await quiet()
 
 
-def test_beginning_to_listen_loses_and_reorders_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        log: list[Any] = []
-        seen: list[Any] = []
-        await _work(system, log, seen.append)
-        assert sorted(log) == [0, 1, 2, 3, 4, 5, 7]
-        assert [n for n in log if n in {1, 2, 4, 5}] == [1, 2, 4, 5]
-        # What was set aside before gets a letter when it comes again.
-        assert {event.message.n for event in of(seen, Sent)} - {0} == {4, 5, 6, 7}
-
-    world.run(body)
+async def test_beginning_to_listen_loses_and_reorders_nothing(system: ActorSystem) -> None:
+    log: list[Any] = []
+    seen: list[Any] = []
+    await _work(system, log, seen.append)
+    assert sorted(log) == [0, 1, 2, 3, 4, 5, 7]
+    assert [n for n in log if n in {1, 2, 4, 5}] == [1, 2, 4, 5]
+    # What was set aside before gets a letter when it comes again.
+    assert {event.message.n for event in of(seen, Sent)} - {0} == {4, 5, 6, 7}
 
 
-def test_beginning_to_listen_inside_of_a_batch_loses_and_reorders_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        log: list[Any] = []
-        ref = await system.spawn(lambda: Notes(log), "notes")
-        for n in range(10):
-            await ref.tell(Note(n, how="listen" if n == 4 else ""))
-        await ref.ask(Note(10))
-        await quiet()
-        assert log == list(range(11))
-
-    world.run(body)
+async def test_beginning_to_listen_inside_of_a_batch_loses_and_reorders_nothing(
+    system: ActorSystem,
+) -> None:
+    log: list[Any] = []
+    ref = await system.spawn(lambda: Notes(log), "notes")
+    for n in range(10):
+        await ref.tell(Note(n, how="listen" if n == 4 else ""))
+    await ref.ask(Note(10))
+    await quiet()
+    assert log == list(range(11))
 
 
 def test_beginning_to_listen_is_harmless_in_every_order() -> None:
@@ -648,151 +618,131 @@ def test_a_listener_that_raises_is_logged_once_an_event_and_harms_nothing(
         world.run(body)
 
 
-def test_listeners_may_come_and_go_while_they_are_told(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        heard: list[str] = []
+async def test_listeners_may_come_and_go_while_they_are_told(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    heard: list[str] = []
 
-        def late(event: SystemEvent) -> None:
-            heard.append(f"late {type(event).__name__}")
+    def late(event: SystemEvent) -> None:
+        heard.append(f"late {type(event).__name__}")
 
-        def first(event: SystemEvent) -> None:
-            heard.append(f"first {type(event).__name__}")
-            if isinstance(event, Sent):
-                second.cancel()
-                system.events.subscribe(late)
-            else:
-                once.cancel()
+    def first(event: SystemEvent) -> None:
+        heard.append(f"first {type(event).__name__}")
+        if isinstance(event, Sent):
+            second.cancel()
+            system.events.subscribe(late)
+        else:
+            once.cancel()
 
-        once = system.events.subscribe(first)
-        second = system.events.subscribe(lambda _: heard.append("second"))
-        assert await ref.ask(Job(1)) == 1
-        assert heard == ["first Sent", "first Delivered", "late Delivered", "late Replied"]
-
-    world.run(body)
+    once = system.events.subscribe(first)
+    second = system.events.subscribe(lambda _: heard.append("second"))
+    assert await ref.ask(Job(1)) == 1
+    assert heard == ["first Sent", "first Delivered", "late Delivered", "late Replied"]
 
 
-def test_a_listener_may_send(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        log: list[Any] = []
-        notes = await system.spawn(lambda: Notes(log), "notes")
-        ref = await system.spawn(Worker)
-        system.events.subscribe(lambda event: notes.tell_nowait(Note(event.span)), HandlerRaised)
-        with pytest.raises(ValueError, match="x"):
-            await ref.ask(Job(ValueError("x")))
-        await quiet()
-        assert len(log) == 1
-
-    world.run(body)
+async def test_a_listener_may_send(system: ActorSystem) -> None:
+    log: list[Any] = []
+    notes = await system.spawn(lambda: Notes(log), "notes")
+    ref = await system.spawn(Worker)
+    system.events.subscribe(lambda event: notes.tell_nowait(Note(event.span)), HandlerRaised)
+    with pytest.raises(ValueError, match="x"):
+        await ref.ask(Job(ValueError("x")))
+    await quiet()
+    assert len(log) == 1
 
 
 @in_one_world
-def test_wrong_listeners_and_kinds_are_refused(world: World) -> None:
+async def test_wrong_listeners_and_kinds_are_refused(system: ActorSystem) -> None:
     async def listens(_event: Any) -> None: ...
 
-    async def body(system: ActorSystem) -> None:
-        wrong: Any = system.events.subscribe
-        with pytest.raises(TypeError, match="must be a function"):
-            wrong(7)
-        with pytest.raises(TypeError, match="coroutine function"):
-            wrong(listens)
-        with pytest.raises(TypeError, match="must be classes of"):
-            wrong(print, int)
-        stream: Any = system.events.stream
-        with pytest.raises(ValueError, match="capacity"):
-            stream(capacity=0)
-        assert not system_of(system).observed
-
-    world.run(body)
+    wrong: Any = system.events.subscribe
+    with pytest.raises(TypeError, match="must be a function"):
+        wrong(7)
+    with pytest.raises(TypeError, match="coroutine function"):
+        wrong(listens)
+    with pytest.raises(TypeError, match="must be classes of"):
+        wrong(print, int)
+    stream: Any = system.events.stream
+    with pytest.raises(ValueError, match="capacity"):
+        stream(capacity=0)
+    assert not system_of(system).observed
 
 
 # ---------------------------------------------------------------- streams of events
 
 
-def test_a_stream_of_events_forgets_the_oldest_and_counts_them(world: World) -> None:
+async def test_a_stream_of_events_forgets_the_oldest_and_counts_them(system: ActorSystem) -> None:
     """W40: nothing is kept without bound."""
-
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        async with system.events.stream(Sent, capacity=3) as stream:
-            for n in range(10):
-                await ref.ask(Job(n))
-            assert stream.missed == 7
-            assert [(await anext(stream)).message.what for _ in range(3)] == [7, 8, 9]
-            waits = asyncio.ensure_future(anext(stream))
-            await asyncio.sleep(1)
-            await ref.ask(Job(10))
-            assert (await waits).message == Job(10)
-        assert [event async for event in stream] == []
-        assert not system_of(system).observed
-
-    world.run(body)
-
-
-def test_several_may_take_from_a_stream_of_events_and_all_see_its_end(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        stream = system.events.stream(Sent)
-        got: list[Any] = []
-
-        async def takes() -> None:
-            async for event in stream:
-                await asyncio.sleep(0)
-                got.append(event.message.what)
-
-        tasks = [asyncio.ensure_future(takes()) for _ in range(3)]
-        await asyncio.sleep(1)
-        tasks[0].cancel()
-        for n in range(6):
+    ref = await system.spawn(Worker)
+    async with system.events.stream(Sent, capacity=3) as stream:
+        for n in range(10):
             await ref.ask(Job(n))
-            await asyncio.sleep(1)
-        stream.close()
-        await asyncio.gather(*tasks, return_exceptions=True)
-        assert got == list(range(6))
-
-    world.run(body)
-
-
-def test_a_stream_of_events_that_is_left_listens_no_longer(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker)
-        await ref.tell(Job(0))
-
-        async def first() -> Any:
-            async for event in system.events.stream(Sent):
-                return event
-            return None
-
-        task = asyncio.ensure_future(first())
+        assert stream.missed == 7
+        assert [(await anext(stream)).message.what for _ in range(3)] == [7, 8, 9]
+        waits = asyncio.ensure_future(anext(stream))
         await asyncio.sleep(1)
-        await ref.tell(Job(1))
-        assert (await task).message == Job(1)
-        del task
-        gc.collect()
-        assert not system_of(system).observed
-
-    world.run(body)
+        await ref.ask(Job(10))
+        assert (await waits).message == Job(10)
+    assert [event async for event in stream] == []
+    assert not system_of(system).observed
 
 
-def test_a_stream_of_events_ends_with_its_system(world: World) -> None:
+async def test_several_may_take_from_a_stream_of_events_and_all_see_its_end(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Worker)
+    stream = system.events.stream(Sent)
+    got: list[Any] = []
+
+    async def takes() -> None:
+        async for event in stream:
+            await asyncio.sleep(0)
+            got.append(event.message.what)
+
+    tasks = [asyncio.ensure_future(takes()) for _ in range(3)]
+    await asyncio.sleep(1)
+    tasks[0].cancel()
+    for n in range(6):
+        await ref.ask(Job(n))
+        await asyncio.sleep(1)
+    stream.close()
+    await asyncio.gather(*tasks, return_exceptions=True)
+    assert got == list(range(6))
+
+
+async def test_a_stream_of_events_that_is_left_listens_no_longer(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    await ref.tell(Job(0))
+
+    async def first() -> Any:
+        async for event in system.events.stream(Sent):
+            return event
+        return None
+
+    task = asyncio.ensure_future(first())
+    await asyncio.sleep(1)
+    await ref.tell(Job(1))
+    assert (await task).message == Job(1)
+    del task
+    gc.collect()
+    assert not system_of(system).observed
+
+
+async def test_a_stream_of_events_ends_with_its_system(system: ActorSystem) -> None:
     class Idle(Actor[Any]):
         pass
 
-    async def body(system: ActorSystem) -> Any:
-        before = system.events.stream(Stopped)
-        for name in ("a", "b"):
-            await system.spawn(Idle, name)
+    before = system.events.stream(Stopped)
+    for name in ("a", "b"):
+        await system.spawn(Idle, name)
 
-        async def paths() -> list[str]:
-            return [event.target async for event in before]
+    async def paths() -> list[str]:
+        return [event.target async for event in before]
 
-        reading = asyncio.ensure_future(paths())
-        await asyncio.sleep(1)
-        await system.shutdown()
-        after = [event async for event in system.events.stream()]
-        return sorted(await asyncio.wait_for(reading, 1)), after
-
-    assert world.run(body) == (["/a", "/b"], [])
+    reading = asyncio.ensure_future(paths())
+    await asyncio.sleep(1)
+    await system.shutdown()
+    after = [event async for event in system.events.stream()]
+    assert (sorted(await asyncio.wait_for(reading, 1)), after) == (["/a", "/b"], [])
 
 
 def test_who_hears_of_stops_alone_hears_of_idle_actors_too(world: World) -> None:

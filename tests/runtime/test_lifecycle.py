@@ -335,13 +335,10 @@ def test_an_actor_may_stop_itself(world: World, mode: Any) -> None:
 
 
 @in_one_world
-def test_an_unknown_stop_mode_is_refused(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Worker)
-        with pytest.raises(ValueError, match='mode must be "graceful", "current" or "now"'):
-            await ref.stop("later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-
-    world.run(body)
+async def test_an_unknown_stop_mode_is_refused(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    with pytest.raises(ValueError, match='mode must be "graceful", "current" or "now"'):
+        await ref.stop("later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
 def test_names_are_unique_and_free_again_once_stopped(world: World) -> None:
@@ -388,30 +385,24 @@ class FailsToBeMade(Actor):
         raise OSError("no memory")
 
 
-def test_a_failing_start_is_the_spawners_error(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        for actor, text in ((FailsToStart, "no database"), (FailsToBeMade, "no memory")):
-            with pytest.raises(OSError, match=text):
-                await system.spawn(actor, "a")
-            with pytest.raises(OSError, match=text):
-                await system.run_free(free_spawn(actor, "a"))
-        with pytest.raises(ActorNotFound):
-            await system.get_actor("/a")
-
-    world.run(body)
+async def test_a_failing_start_is_the_spawners_error(system: ActorSystem) -> None:
+    for actor, text in ((FailsToStart, "no database"), (FailsToBeMade, "no memory")):
+        with pytest.raises(OSError, match=text):
+            await system.spawn(actor, "a")
+        with pytest.raises(OSError, match=text):
+            await system.run_free(free_spawn(actor, "a"))
+    with pytest.raises(ActorNotFound):
+        await system.get_actor("/a")
 
 
 @in_one_world
-def test_spawning_what_is_no_actor_is_refused(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        with pytest.raises(TypeError, match="must be an actor class or factory"):
-            await system.spawn(Worker())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        with pytest.raises(TypeError, match="must return an Actor, got 3"):
-            await system.spawn(lambda: 3)  # type: ignore[arg-type, return-value]  # pyright: ignore[reportArgumentType]
-        with pytest.raises(ValueError, match="must not be empty nor contain"):
-            await system.spawn(Worker, "a/b")
-
-    world.run(body)
+async def test_spawning_what_is_no_actor_is_refused(system: ActorSystem) -> None:
+    with pytest.raises(TypeError, match="must be an actor class or factory"):
+        await system.spawn(Worker())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+    with pytest.raises(TypeError, match="must return an Actor, got 3"):
+        await system.spawn(lambda: 3)  # type: ignore[arg-type, return-value]  # pyright: ignore[reportArgumentType]
+    with pytest.raises(ValueError, match="must not be empty nor contain"):
+        await system.spawn(Worker, "a/b")
 
 
 def test_programs_spawn_stop_and_join(world: World, worker: Any) -> None:
@@ -431,17 +422,14 @@ def test_programs_spawn_stop_and_join(world: World, worker: Any) -> None:
     assert log == ["w made", "w started", "w stopped"]
 
 
-def test_a_new_actor_is_not_reached_before_it_has_started(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        starting = asyncio.ensure_future(system.spawn(AsyncWorker, "slow"))
-        await asyncio.sleep(0)
-        early = await system.get_actor("/slow")
-        counted = await early.ask(Job("count"))
-        assert log == ["w made", "w started"]
-        await starting
-        return counted
-
-    assert world.run(body) == 1
+async def test_a_new_actor_is_not_reached_before_it_has_started(system: ActorSystem) -> None:
+    starting = asyncio.ensure_future(system.spawn(AsyncWorker, "slow"))
+    await asyncio.sleep(0)
+    early = await system.get_actor("/slow")
+    counted = await early.ask(Job("count"))
+    assert log == ["w made", "w started"]
+    await starting
+    assert counted == 1
 
 
 def test_shutdown_stops_everything_and_refuses_more(world: World, worker: Any) -> None:
@@ -501,15 +489,12 @@ class Cancels(Actor[str]):
         return message
 
 
-def test_a_cancelled_handler_completes_its_ask(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Cancels)
-        outcome = await system.run_free(free_ask(ref, "x").attempt())
-        failure = outcome.failure()
-        assert isinstance(failure, HandlerFailed)
-        return type(failure.cause)
-
-    assert world.run(body) is asyncio.CancelledError
+async def test_a_cancelled_handler_completes_its_ask(system: ActorSystem) -> None:
+    ref = await system.spawn(Cancels)
+    outcome = await system.run_free(free_ask(ref, "x").attempt())
+    failure = outcome.failure()
+    assert isinstance(failure, HandlerFailed)
+    assert type(failure.cause) is asyncio.CancelledError
 
 
 class Impatient(Actor):
@@ -541,14 +526,11 @@ def test_waiting_for_ones_own_end_is_an_error_not_a_hang(world: World, message: 
     )
 
 
-def test_a_plain_asker_is_not_cancelled_by_a_cancelled_handler(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Cancels)
-        with pytest.raises(HandlerFailed) as caught:
-            await ref.ask("x")
-        return type(caught.value.cause)
-
-    assert world.run(body) is asyncio.CancelledError
+async def test_a_plain_asker_is_not_cancelled_by_a_cancelled_handler(system: ActorSystem) -> None:
+    ref = await system.spawn(Cancels)
+    with pytest.raises(HandlerFailed) as caught:
+        await ref.ask("x")
+    assert type(caught.value.cause) is asyncio.CancelledError
 
 
 class StopsIterating(Actor):
@@ -587,24 +569,21 @@ class ExitsLater(Actor):
 
 @pytest.mark.parametrize("how", ["plain", "bounded", "reentrant", "heard"])
 @pytest.mark.parametrize("actor", [StopsIterating, StopsIteratingLater, Exits, ExitsLater])
-def test_what_looks_like_the_end_of_a_coroutine_completes_its_ask(
-    world: World, actor: Any, how: str
+async def test_what_looks_like_the_end_of_a_coroutine_completes_its_ask(
+    system: ActorSystem, actor: Any, how: str
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        seen: list[Any] = []
-        if how == "heard":
-            system.events.subscribe(seen.append, events.HandlerRaised)
-        mailbox = MemoryMailbox(5) if how == "bounded" else None
-        ref = await system.spawn(actor, mailbox=mailbox, reentrant=how == "reentrant")
-        with pytest.raises(RuntimeError, match=r"raised (StopIteration|GeneratorExit)"):
-            await ref.ask("x")
-        await ref.tell("x")
-        outcome = await system.run_free(free_ask(ref, "x").attempt())
-        assert ref.is_alive
-        assert len(seen) == (3 if how == "heard" else 0)
-        return type(outcome.failure())
-
-    assert world.run(body) is HandlerFailed
+    seen: list[Any] = []
+    if how == "heard":
+        system.events.subscribe(seen.append, events.HandlerRaised)
+    mailbox = MemoryMailbox(5) if how == "bounded" else None
+    ref = await system.spawn(actor, mailbox=mailbox, reentrant=how == "reentrant")
+    with pytest.raises(RuntimeError, match=r"raised (StopIteration|GeneratorExit)"):
+        await ref.ask("x")
+    await ref.tell("x")
+    outcome = await system.run_free(free_ask(ref, "x").attempt())
+    assert ref.is_alive
+    assert len(seen) == (3 if how == "heard" else 0)
+    assert type(outcome.failure()) is HandlerFailed
 
 
 class ExitsFromHooks(Exits):
@@ -624,17 +603,14 @@ class ExitsFromHooks(Exits):
         raise GeneratorExit
 
 
-def test_a_hook_that_looks_closed_has_failed_and_no_more(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(RuntimeError, match="raised GeneratorExit"):
-            await system.spawn(lambda: ExitsFromHooks("on_started"), "a")
-        ref = await system.spawn(lambda: ExitsFromHooks(""), "a")
-        await ref.stop()
-        await ref.join()
-        assert log == ["on_stopped"]
-        assert not system_of(system).cells
-
-    world.run(body)
+async def test_a_hook_that_looks_closed_has_failed_and_no_more(system: ActorSystem) -> None:
+    with pytest.raises(RuntimeError, match="raised GeneratorExit"):
+        await system.spawn(lambda: ExitsFromHooks("on_started"), "a")
+    ref = await system.spawn(lambda: ExitsFromHooks(""), "a")
+    await ref.stop()
+    await ref.join()
+    assert log == ["on_stopped"]
+    assert not system_of(system).cells
 
 
 class Promises(Actor[str]):
@@ -670,52 +646,45 @@ class PromisesLater(Promises):
 
 @pytest.mark.parametrize("how", ["plain", "bounded", "busy"])
 @pytest.mark.parametrize("actor", [Promises, PromisesLater])
-def test_a_handler_that_returns_a_future_replies_with_its_result(
-    world: World, actor: Any, how: str
+async def test_a_handler_that_returns_a_future_replies_with_its_result(
+    system: ActorSystem, actor: Any, how: str
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(actor, mailbox=MemoryMailbox(5) if how == "bounded" else None)
-        for message, reply in (("future", "in time"), ("coroutine", "awaited")):
-            if how == "busy":
-                await ref.tell(message)
-            assert await ref.ask(message) == reply
-            assert await system.run_free(free_ask(ref, message)) == reply
-        with pytest.raises(OSError, match="no way"):
-            await ref.ask("fails")
-        with pytest.raises(TypeError, match=r"for str of .* returned the async generator .*items"):
-            await ref.ask("items")
-        assert ref.is_alive
-
-    world.run(body)
+    ref = await system.spawn(actor, mailbox=MemoryMailbox(5) if how == "bounded" else None)
+    for message, reply in (("future", "in time"), ("coroutine", "awaited")):
+        if how == "busy":
+            await ref.tell(message)
+        assert await ref.ask(message) == reply
+        assert await system.run_free(free_ask(ref, message)) == reply
+    with pytest.raises(OSError, match="no way"):
+        await ref.ask("fails")
+    with pytest.raises(TypeError, match=r"for str of .* returned the async generator .*items"):
+        await ref.ask("items")
+    assert ref.is_alive
 
 
-def test_a_hook_that_is_an_async_generator_is_a_failed_start(world: World) -> None:
+async def test_a_hook_that_is_an_async_generator_is_a_failed_start(system: ActorSystem) -> None:
     class Yields(Actor):
         @override
         async def on_started(self) -> Any:
             yield 1
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match="a hook of /sim/a returned the async generator"):
-            await system.spawn(Yields, "a")
-        assert not system_of(system).cells
-
-    world.run(body)
+    with pytest.raises(TypeError, match="a hook of /sim/a returned the async generator"):
+        await system.spawn(Yields, "a")
+    assert not system_of(system).cells
 
 
 @pytest.mark.parametrize("actor", [StopsIterating, StopsIteratingLater])
-def test_a_stop_iteration_of_a_handler_completes_its_ask(world: World, actor: Any) -> None:
+async def test_a_stop_iteration_of_a_handler_completes_its_ask(
+    system: ActorSystem, actor: Any
+) -> None:
     who = "async generator" if actor is StopsIteratingLater else r"a handler of /\S+"
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(actor)
-        for _ in range(2):
-            with pytest.raises(RuntimeError, match=f"{who} raised StopIteration"):
-                await ref.ask("x")
-        outcome = await system.run_free(free_ask(ref, "x").attempt())
-        return type(outcome.failure())
-
-    assert world.run(body) is HandlerFailed
+    ref = await system.spawn(actor)
+    for _ in range(2):
+        with pytest.raises(RuntimeError, match=f"{who} raised StopIteration"):
+            await ref.ask("x")
+    outcome = await system.run_free(free_ask(ref, "x").attempt())
+    assert type(outcome.failure()) is HandlerFailed
 
 
 def test_shutdown_lets_the_finalisers_of_runs_use_the_actors(world: World) -> None:
@@ -748,20 +717,17 @@ def test_leaving_a_system_by_an_exception_does_not_wait_for_slow_handlers() -> N
     assert log[-2:] == ["w slept", "w stopped"]
 
 
-def test_a_restart_needs_a_new_instance(world: World) -> None:
+async def test_a_restart_needs_a_new_instance(system: ActorSystem) -> None:
     only: list[Worker] = []
 
     def the_same() -> Worker:
         only[:] = only or [Worker()]
         return only[0]
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(the_same)
-        await ref.tell(Job("crash"))
-        with pytest.raises(TypeError, match="it must return a new actor"):
-            await ref.ask(Job("count"))
-
-    world.run(body)
+    ref = await system.spawn(the_same)
+    await ref.tell(Job("crash"))
+    with pytest.raises(TypeError, match="it must return a new actor"):
+        await ref.ask(Job("count"))
 
 
 class BadBoss(Boss):
@@ -790,13 +756,10 @@ def test_a_supervisor_that_fails_stops_the_child(world: World) -> None:
     assert log[-2:] == ["w stopped", "w stopped"] or log.count("w stopped") == 1
 
 
-def test_a_run_is_not_cancelled_by_a_cancelled_handler(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Cancels)
-        with pytest.raises(HandlerFailed):
-            await system.run_free(free_ask(ref, "x"))
-
-    world.run(body)
+async def test_a_run_is_not_cancelled_by_a_cancelled_handler(system: ActorSystem) -> None:
+    ref = await system.spawn(Cancels)
+    with pytest.raises(HandlerFailed):
+        await system.run_free(free_ask(ref, "x"))
 
 
 def test_a_kill_hurries_a_graceful_stop_that_lasts(world: World) -> None:
@@ -818,19 +781,16 @@ def test_a_kill_hurries_a_graceful_stop_that_lasts(world: World) -> None:
     assert log[-3:] == ["child slept", "child stopped", "parent stopped"]
 
 
-def test_an_actor_that_is_told_to_stop_now_is_not_alive_any_more(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Worker)
-        slow = asyncio.ensure_future(ref.ask(Job("sleep", 5)))
-        await asyncio.sleep(1)
-        await ref.stop("current")
-        await asyncio.sleep(1)
-        assert not ref.is_alive
-        with pytest.raises(ActorStopped):
-            await ref.ask(Job("count"))
-        return await slow
-
-    assert world.run(body) == "slept"
+async def test_an_actor_that_is_told_to_stop_now_is_not_alive_any_more(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker)
+    slow = asyncio.ensure_future(ref.ask(Job("sleep", 5)))
+    await asyncio.sleep(1)
+    await ref.stop("current")
+    await asyncio.sleep(1)
+    assert not ref.is_alive
+    with pytest.raises(ActorStopped):
+        await ref.ask(Job("count"))
+    assert await slow == "slept"
 
 
 class NotAnException(BaseException):
@@ -856,20 +816,17 @@ class Outrageous(Actor):
 
 @pytest.mark.parametrize("message", ["now", "later", "program"])
 @pytest.mark.parametrize("queued", [False, True])
-def test_what_is_no_exception_completes_its_ask_too(
-    world: World, message: str, queued: bool
+async def test_what_is_no_exception_completes_its_ask_too(
+    system: ActorSystem, message: str, queued: bool
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Outrageous)
-        for _ in range(1 if queued else 2):
-            if queued:
-                await ref.tell("now")
-            with pytest.raises(NotAnException, match=message):
-                await ref.ask(message)
-        outcome = await system.run_free(free_ask(ref, message).attempt())
-        return type(outcome.failure())
-
-    assert world.run(body) is HandlerFailed
+    ref = await system.spawn(Outrageous)
+    for _ in range(1 if queued else 2):
+        if queued:
+            await ref.tell("now")
+        with pytest.raises(NotAnException, match=message):
+            await ref.ask(message)
+    outcome = await system.run_free(free_ask(ref, message).attempt())
+    assert type(outcome.failure()) is HandlerFailed
 
 
 class Slow(Actor):
@@ -940,17 +897,16 @@ def test_a_spawn_that_is_interrupted_leaves_no_child(world: World, how: str) -> 
     assert world.run(body) == ([], ["left"])
 
 
-def test_an_interrupted_program_goes_on_when_what_it_spawned_has_stopped(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        spawns = free_spawn(Slow, "slow").timeout(1).attempt()
-        first = await system.run_free(spawns)
-        assert isinstance(first.failure(), Timeout)
-        assert log == ["left"]
-        assert not system_of(system).cells
-        ref = await system.run_free(free_spawn(Slow, "slow"))
-        return await ref.ask(2)
-
-    assert world.run(body) == 2
+async def test_an_interrupted_program_goes_on_when_what_it_spawned_has_stopped(
+    system: ActorSystem,
+) -> None:
+    spawns = free_spawn(Slow, "slow").timeout(1).attempt()
+    first = await system.run_free(spawns)
+    assert isinstance(first.failure(), Timeout)
+    assert log == ["left"]
+    assert not system_of(system).cells
+    ref = await system.run_free(free_spawn(Slow, "slow"))
+    assert await ref.ask(2) == 2
 
 
 class Clinging(Actor):
@@ -985,29 +941,21 @@ class Parent(Actor):
         return "well"
 
 
-def test_a_child_that_asks_its_parent_while_it_starts_is_told(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        parent = await system.spawn(Parent, "parent")
-        with pytest.raises(
-            Deadlock, match=r"/sim/parent waits for /sim/parent/child \(its start\)"
-        ):
-            await parent.ask("start")
-        return await parent.ask("hello")
-
-    assert world.run(body) == "well"
+async def test_a_child_that_asks_its_parent_while_it_starts_is_told(system: ActorSystem) -> None:
+    parent = await system.spawn(Parent, "parent")
+    with pytest.raises(Deadlock, match=r"/sim/parent waits for /sim/parent/child \(its start\)"):
+        await parent.ask("start")
+    assert await parent.ask("hello") == "well"
 
 
-def test_a_child_that_asks_its_parent_while_it_stops_does_not_hold_up_a_restart(
-    world: World,
+async def test_a_child_that_asks_its_parent_while_it_stops_does_not_hold_up_a_restart(
+    system: ActorSystem,
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        parent = await system.spawn(Parent, "parent")
-        await parent.ask("stop")
-        with pytest.raises(ValueError, match="crash"):
-            await parent.ask("crash")
-        return await parent.ask("hello")
-
-    assert world.run(body) == "well"
+    parent = await system.spawn(Parent, "parent")
+    await parent.ask("stop")
+    with pytest.raises(ValueError, match="crash"):
+        await parent.ask("crash")
+    assert await parent.ask("hello") == "well"
 
 
 def test_a_failing_start_makes_no_second_instance(world: World) -> None:
@@ -1034,19 +982,16 @@ class CountsItself(Actor):
         raise OSError("no database")
 
 
-def test_two_shutdowns_at_once_both_end_soon(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Worker, "w")
-        value = free_sleep(1000).ensure(free_sleep(2))
-        task = asyncio.ensure_future(system.run_free(value))
-        await asyncio.sleep(1)
-        began = asyncio.get_running_loop().time()
-        await asyncio.gather(system.shutdown(timeout=50), system.shutdown(timeout=50))
-        with pytest.raises(asyncio.CancelledError):
-            await task
-        return asyncio.get_running_loop().time() - began
-
-    assert world.run(body) < 10
+async def test_two_shutdowns_at_once_both_end_soon(system: ActorSystem) -> None:
+    await system.spawn(Worker, "w")
+    value = free_sleep(1000).ensure(free_sleep(2))
+    task = asyncio.ensure_future(system.run_free(value))
+    await asyncio.sleep(1)
+    began = asyncio.get_running_loop().time()
+    await asyncio.gather(system.shutdown(timeout=50), system.shutdown(timeout=50))
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert asyncio.get_running_loop().time() - began < 10
 
 
 class EndsBadly(Actor):

@@ -94,144 +94,124 @@ def kinds(given: list[Any]) -> list[Any]:
 # ---------------------------------------------------------------- overflow
 
 
-def test_a_full_mailbox_makes_senders_wait_and_loses_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(2))
-        first = await busy_for(ref, 1.0)
-        told: list[int] = []
+async def test_a_full_mailbox_makes_senders_wait_and_loses_nothing(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(2))
+    first = await busy_for(ref, 1.0)
+    told: list[int] = []
 
-        async def produce() -> None:
-            for n in range(10):
-                await ref.tell(Job(n))
-                told.append(n)
+    async def produce() -> None:
+        for n in range(10):
+            await ref.tell(Job(n))
+            told.append(n)
 
-        producer = asyncio.ensure_future(produce())
-        await asyncio.sleep(0.5)
-        assert told == [0, 1]
-        await first
-        await producer
-        assert await finished(ref) == [1.0, *range(10)]
-        assert not system.dead_letters
-
-    world.run(body)
+    producer = asyncio.ensure_future(produce())
+    await asyncio.sleep(0.5)
+    assert told == [0, 1]
+    await first
+    await producer
+    assert await finished(ref) == [1.0, *range(10)]
+    assert not system.dead_letters
 
 
-def test_an_ask_waits_for_room_like_a_tell(world: World) -> None:
+async def test_an_ask_waits_for_room_like_a_tell(system: ActorSystem) -> None:
     """W35: the original refuses asks where tells wait."""
-
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        first = await busy_for(ref, 1.0)
-        asked = [asyncio.ensure_future(ref.ask(Job(n))) for n in range(5)]
-        asked += [asyncio.ensure_future(system.run_free(free_ask(ref, Job("free"))))]
-        asked += [asyncio.ensure_future(_later(ref.ask_nowait(Job("nowait"))))]
-        answers = await results(first, *asked)
-        assert sorted(map(len, answers)) == list(range(1, 9))
-
-    world.run(body)
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 1.0)
+    asked = [asyncio.ensure_future(ref.ask(Job(n))) for n in range(5)]
+    asked += [asyncio.ensure_future(system.run_free(free_ask(ref, Job("free"))))]
+    asked += [asyncio.ensure_future(_later(ref.ask_nowait(Job("nowait"))))]
+    answers = await results(first, *asked)
+    assert sorted(map(len, answers)) == list(range(1, 9))
 
 
 async def _later(promise: Any) -> Any:
     return await promise
 
 
-def test_a_rejecting_mailbox_says_so_to_whoever_sends(world: World) -> None:
+async def test_a_rejecting_mailbox_says_so_to_whoever_sends(system: ActorSystem) -> None:
     """W35: to reject is not to drop."""
+    ref = await system.spawn(Worker, "w", mailbox=MemoryMailbox(1, "reject"))
+    first = await busy_for(ref, 1.0)
+    await ref.tell(Job(1))
+    says = r"the mailbox of /sim/w is full \(1 message\); Job\(n=2\) was rejected"
+    with pytest.raises(MailboxFull, match=says):
+        await ref.tell(Job(2))
+    with pytest.raises(MailboxFull):
+        ref.tell_nowait(Job(2))
+    with pytest.raises(MailboxFull):
+        await ref.ask(Job(2))
+    with pytest.raises(MailboxFull):
+        await ref.ask_nowait(Job(2))
+    with pytest.raises(MailboxFull):
+        await system.run_free(free_tell(ref, Job(2)))
+    failed = await system.run_free(free_ask(ref, Job(2)).attempt())
+    assert isinstance(failed.failure(), MailboxFull)
+    await first
+    assert await finished(ref) == [1.0, 1]
+    assert not system.dead_letters
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, "w", mailbox=MemoryMailbox(1, "reject"))
-        first = await busy_for(ref, 1.0)
+
+async def test_what_is_dropped_is_a_dead_letter_or_fails_its_ask(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "drop_newest"))
+    first = await busy_for(ref, 1.0)
+    kept = asyncio.ensure_future(ref.ask(Job("kept")))
+    await asyncio.sleep(0.1)
+    await ref.tell(Job("told"))
+    with pytest.raises(MessageDropped, match="the mailbox was full"):
+        await ref.ask(Job("asked"))
+    assert await kept == [1.0, "kept"]
+    await first
+
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "drop_oldest"))
+    first = await busy_for(ref, 1.0)
+    asked = asyncio.ensure_future(ref.ask(Job("asked")))
+    await asyncio.sleep(0.1)
+    await ref.tell(Job("told"))
+    with pytest.raises(MessageDropped, match="the mailbox was full"):
+        await asked
+    await first
+    assert await finished(ref) == [1.0, "told"]
+    assert [letter.message for letter in system.dead_letters] == [Job("told")]
+
+
+async def test_tell_nowait_raises_where_it_would_have_to_wait(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 1.0)
+    ref.tell_nowait(Job(1))
+    with pytest.raises(MailboxFull):
+        ref.tell_nowait(Job(2))
+    await first
+    assert await finished(ref) == [1.0, 1]
+
+
+async def test_a_timer_whose_message_finds_no_room_leaves_a_dead_letter(
+    system: ActorSystem,
+) -> None:
+    for mailbox in (MemoryMailbox(1), MemoryMailbox(1, "reject")):
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        first = await busy_for(ref, 2.0)
         await ref.tell(Job(1))
-        says = r"the mailbox of /sim/w is full \(1 message\); Job\(n=2\) was rejected"
-        with pytest.raises(MailboxFull, match=says):
-            await ref.tell(Job(2))
-        with pytest.raises(MailboxFull):
-            ref.tell_nowait(Job(2))
-        with pytest.raises(MailboxFull):
-            await ref.ask(Job(2))
-        with pytest.raises(MailboxFull):
-            await ref.ask_nowait(Job(2))
-        with pytest.raises(MailboxFull):
-            await system.run_free(free_tell(ref, Job(2)))
-        failed = await system.run_free(free_ask(ref, Job(2)).attempt())
-        assert isinstance(failed.failure(), MailboxFull)
+        await system.run_free(schedule_once(1, ref, Job("late")))
         await first
-        assert await finished(ref) == [1.0, 1]
-        assert not system.dead_letters
-
-    world.run(body)
+        assert await finished(ref) == [2.0, 1]
+        assert "is full" in system.dead_letters.pop().reason
 
 
-def test_what_is_dropped_is_a_dead_letter_or_fails_its_ask(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "drop_newest"))
-        first = await busy_for(ref, 1.0)
-        kept = asyncio.ensure_future(ref.ask(Job("kept")))
-        await asyncio.sleep(0.1)
-        await ref.tell(Job("told"))
-        with pytest.raises(MessageDropped, match="the mailbox was full"):
-            await ref.ask(Job("asked"))
-        assert await kept == [1.0, "kept"]
-        await first
-
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "drop_oldest"))
-        first = await busy_for(ref, 1.0)
-        asked = asyncio.ensure_future(ref.ask(Job("asked")))
-        await asyncio.sleep(0.1)
-        await ref.tell(Job("told"))
-        with pytest.raises(MessageDropped, match="the mailbox was full"):
-            await asked
-        await first
-        assert await finished(ref) == [1.0, "told"]
-        assert [letter.message for letter in system.dead_letters] == [Job("told")]
-
-    world.run(body)
-
-
-def test_tell_nowait_raises_where_it_would_have_to_wait(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        first = await busy_for(ref, 1.0)
-        ref.tell_nowait(Job(1))
-        with pytest.raises(MailboxFull):
-            ref.tell_nowait(Job(2))
-        await first
-        assert await finished(ref) == [1.0, 1]
-
-    world.run(body)
-
-
-def test_a_timer_whose_message_finds_no_room_leaves_a_dead_letter(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (MemoryMailbox(1), MemoryMailbox(1, "reject")):
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            first = await busy_for(ref, 2.0)
-            await ref.tell(Job(1))
-            await system.run_free(schedule_once(1, ref, Job("late")))
-            await first
-            assert await finished(ref) == [2.0, 1]
-            assert "is full" in system.dead_letters.pop().reason
-
-    world.run(body)
-
-
-def test_a_fast_mailbox_never_evicts(world: World) -> None:
+async def test_a_fast_mailbox_never_evicts(system: ActorSystem) -> None:
     """W7: the original's loses 744 of 1000 messages."""
-
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=FastMailbox())
-        for n in range(1000):
-            await ref.tell(Job(n))
-        assert await ref.ask(Job("end")) == [*range(1000), "end"]
-
-    world.run(body)
+    ref = await system.spawn(Worker, mailbox=FastMailbox())
+    for n in range(1000):
+        await ref.tell(Job(n))
+    assert await ref.ask(Job("end")) == [*range(1000), "end"]
 
 
 # ---------------------------------------------------------------- stops, with senders that wait
 
 
 @pytest.mark.parametrize("mode", ["current", "now"])
-def test_senders_that_wait_for_room_learn_that_the_actor_stopped(world: World, mode: Any) -> None:
+async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
+    system: ActorSystem, mode: Any
+) -> None:
     """W5: in the original they wait for ever, or their messages vanish."""
 
     class Producer(Actor[Any]):
@@ -246,72 +226,67 @@ def test_senders_that_wait_for_room_learn_that_the_actor_stopped(world: World, m
                 return error.reason
             return "told"
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        producer = await system.spawn(lambda: Producer(ref))
-        first = await busy_for(ref, 5.0)
-        await ref.tell(Job("queued"))
-        waiting = [
-            asyncio.ensure_future(ref.tell(Job("task"))),
-            asyncio.ensure_future(producer.ask(Job("actor"))),
-            asyncio.ensure_future(system.run_free(free_tell(ref, Job("run")).exit())),
-            asyncio.ensure_future(ref.ask(Job("ask"))),
-        ]
-        await asyncio.sleep(1)
-        assert not any(each.done() for each in waiting)
-        await ref.stop(mode)
-        task, actor, run, ask = await results(*waiting)
-        assert type(task) is ActorStopped
-        assert "asked to stop" in task.reason
-        assert "asked to stop" in actor
-        assert isinstance(run.defect, ActorStopped)
-        assert type(ask) is ActorStopped
-        await ref.join()
-        assert kinds(await results(first)) == ([ActorStopped] if mode == "now" else [[5.0]])
-        assert [letter.message for letter in system.dead_letters] == [Job("queued")]
-        await ref.tell(Job("after"))
-        assert system.dead_letters[-1].message == Job("after")
-
-    world.run(body)
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    producer = await system.spawn(lambda: Producer(ref))
+    first = await busy_for(ref, 5.0)
+    await ref.tell(Job("queued"))
+    waiting = [
+        asyncio.ensure_future(ref.tell(Job("task"))),
+        asyncio.ensure_future(producer.ask(Job("actor"))),
+        asyncio.ensure_future(system.run_free(free_tell(ref, Job("run")).exit())),
+        asyncio.ensure_future(ref.ask(Job("ask"))),
+    ]
+    await asyncio.sleep(1)
+    assert not any(each.done() for each in waiting)
+    await ref.stop(mode)
+    task, actor, run, ask = await results(*waiting)
+    assert type(task) is ActorStopped
+    assert "asked to stop" in task.reason
+    assert "asked to stop" in actor
+    assert isinstance(run.defect, ActorStopped)
+    assert type(ask) is ActorStopped
+    await ref.join()
+    assert kinds(await results(first)) == ([ActorStopped] if mode == "now" else [[5.0]])
+    assert [letter.message for letter in system.dead_letters] == [Job("queued")]
+    await ref.tell(Job("after"))
+    assert system.dead_letters[-1].message == Job("after")
 
 
-def test_a_graceful_stop_handles_all_that_was_sent_however_full_the_mailbox_is(
-    world: World,
+async def test_a_graceful_stop_handles_all_that_was_sent_however_full_the_mailbox_is(
+    system: ActorSystem,
 ) -> None:
     """W6: the original kills the actor if its mailbox happens to be full."""
-
-    async def body(system: ActorSystem) -> None:
-        for capacity in (3, 10, None):
-            ref = await system.spawn(Worker, mailbox=MemoryMailbox(capacity))
-            first = await busy_for(ref, 1.0)
-            for n in range(3):
-                await ref.tell(Job(n))
-            await ref.stop()
-            await ref.join()
-            assert DONE == [1.0, 0, 1, 2]
-            await first
-
-        # One waits in the mailbox, one for room, one is not sent yet.
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    for capacity in (3, 10, None):
+        ref = await system.spawn(Worker, mailbox=MemoryMailbox(capacity))
         first = await busy_for(ref, 1.0)
-
-        async def produce() -> None:
-            for n in range(3):
-                await ref.tell(Job(n))
-
-        producer = asyncio.ensure_future(produce())
-        await asyncio.sleep(0.1)
+        for n in range(3):
+            await ref.tell(Job(n))
         await ref.stop()
         await ref.join()
-        assert DONE == [1.0, 0, 1]
-        await producer
-        assert [each.message for each in system.dead_letters] == [Job(2)]
+        assert DONE == [1.0, 0, 1, 2]
         await first
 
-    world.run(body)
+    # One waits in the mailbox, one for room, one is not sent yet.
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 1.0)
+
+    async def produce() -> None:
+        for n in range(3):
+            await ref.tell(Job(n))
+
+    producer = asyncio.ensure_future(produce())
+    await asyncio.sleep(0.1)
+    await ref.stop()
+    await ref.join()
+    assert DONE == [1.0, 0, 1]
+    await producer
+    assert [each.message for each in system.dead_letters] == [Job(2)]
+    await first
 
 
-def test_a_sender_that_gave_up_leaves_neither_a_message_nor_a_slot(world: World) -> None:
+async def test_a_sender_that_gave_up_leaves_neither_a_message_nor_a_slot(
+    system: ActorSystem,
+) -> None:
     class Producer(Actor[Any]):
         def __init__(self, ref: ActorRef[Any]) -> None:
             self.ref = ref
@@ -325,106 +300,93 @@ def test_a_sender_that_gave_up_leaves_neither_a_message_nor_a_slot(world: World)
                 return "gave up"
             return "told"
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        producer = await system.spawn(lambda: Producer(ref))
-        other = await system.spawn(lambda: Producer(ref))
-        first = await busy_for(ref, 10.0)
-        await ref.tell(Job("kept"))
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    producer = await system.spawn(lambda: Producer(ref))
+    other = await system.spawn(lambda: Producer(ref))
+    first = await busy_for(ref, 10.0)
+    await ref.tell(Job("kept"))
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(ref.tell(Job("task")), 1)
+    gave_up: Any = await producer.ask(Job("actor"))
+    assert gave_up == "gave up"
+    await system.run_free(free_tell(ref, Job("run")).timeout(1).attempt())
+    with pytest.raises(AskTimeout):
+        await ref.ask(Job("ask"), timeout=1)
+    stopped = asyncio.ensure_future(other.ask(Job("stopped")))
+    await asyncio.sleep(0.5)
+    await other.stop("now")
+    assert kinds(await results(stopped)) == [ActorStopped]
+    last = asyncio.ensure_future(ref.tell(Job("last")))
+    await first
+    await last
+    assert await ref.ask(Job("end")) == [10.0, "kept", "last", "end"]
+    assert not system.dead_letters
+
+
+async def test_senders_that_give_up_again_and_again_do_not_pile_up(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 1000.0)
+    await ref.tell(Job("kept"))
+    patient = asyncio.ensure_future(ref.tell(Job("patient")))
+    await asyncio.sleep(0.1)
+    for _ in range(300):
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(ref.tell(Job("task")), 1)
-        gave_up: Any = await producer.ask(Job("actor"))
-        assert gave_up == "gave up"
-        await system.run_free(free_tell(ref, Job("run")).timeout(1).attempt())
-        with pytest.raises(AskTimeout):
-            await ref.ask(Job("ask"), timeout=1)
-        stopped = asyncio.ensure_future(other.ask(Job("stopped")))
-        await asyncio.sleep(0.5)
-        await other.stop("now")
-        assert kinds(await results(stopped)) == [ActorStopped]
-        last = asyncio.ensure_future(ref.tell(Job("last")))
-        await first
+            await asyncio.wait_for(ref.tell(Job("never")), 0.01)
+    cell: Any = binding_of(ref)
+    assert len(cell.mailbox.blocked) <= 128
+    await ref.stop("now")
+    assert kinds(await results(first, patient)) == [ActorStopped, ActorStopped]
+
+
+async def test_senders_get_room_in_the_order_they_asked_for_it(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 1.0)
+
+    async def produce() -> None:
+        await ref.tell(Job("a"))
+        last = ref.ask_nowait(Job("b"))  # waits for room, and its sender goes on
+        with pytest.raises(MailboxFull):
+            ref.tell_nowait(Job("c"))  # must not overtake
         await last
-        assert await ref.ask(Job("end")) == [10.0, "kept", "last", "end"]
-        assert not system.dead_letters
+        await ref.tell(Job("d"))
 
-    world.run(body)
-
-
-def test_senders_that_give_up_again_and_again_do_not_pile_up(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        first = await busy_for(ref, 1000.0)
-        await ref.tell(Job("kept"))
-        patient = asyncio.ensure_future(ref.tell(Job("patient")))
-        await asyncio.sleep(0.1)
-        for _ in range(300):
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(ref.tell(Job("never")), 0.01)
-        cell: Any = binding_of(ref)
-        assert len(cell.mailbox.blocked) <= 128
-        await ref.stop("now")
-        assert kinds(await results(first, patient)) == [ActorStopped, ActorStopped]
-
-    world.run(body)
-
-
-def test_senders_get_room_in_the_order_they_asked_for_it(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        first = await busy_for(ref, 1.0)
-
-        async def produce() -> None:
-            await ref.tell(Job("a"))
-            last = ref.ask_nowait(Job("b"))  # waits for room, and its sender goes on
-            with pytest.raises(MailboxFull):
-                ref.tell_nowait(Job("c"))  # must not overtake
-            await last
-            await ref.tell(Job("d"))
-
-        await produce()
-        await first
-        assert await ref.ask(Job("end")) == [1.0, "a", "b", "d", "end"]
-
-    world.run(body)
+    await produce()
+    await first
+    assert await ref.ask(Job("end")) == [1.0, "a", "b", "d", "end"]
 
 
 @pytest.mark.parametrize("order", ["fifo", "priority"])
-def test_an_ask_that_timed_out_makes_room(world: World, order: Any) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "reject", order))
-        first = await busy_for(ref, 5.0)
-        with pytest.raises(AskTimeout):
-            await ref.ask(Job("late"), timeout=1)
-        assert await ref.ask(Job("end")) == [5.0, "end"]
-        await first
-
-    world.run(body)
+async def test_an_ask_that_timed_out_makes_room(system: ActorSystem, order: Any) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "reject", order))
+    first = await busy_for(ref, 5.0)
+    with pytest.raises(AskTimeout):
+        await ref.ask(Job("late"), timeout=1)
+    assert await ref.ask(Job("end")) == [5.0, "end"]
+    await first
 
 
-def test_room_made_by_an_abandoned_ask_goes_to_who_has_waited_longest(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        first = await busy_for(ref, 5.0)
-        abandoned = asyncio.ensure_future(ref.ask(Job("abandoned"), timeout=1))
-        await asyncio.sleep(0.1)
+async def test_room_made_by_an_abandoned_ask_goes_to_who_has_waited_longest(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 5.0)
+    abandoned = asyncio.ensure_future(ref.ask(Job("abandoned"), timeout=1))
+    await asyncio.sleep(0.1)
 
-        async def produce() -> None:
-            waits = ref.ask_nowait(Job("first"))
-            await asyncio.sleep(2)
-            # The abandoned ask is swept out; the room is not ours.
-            with pytest.raises(MailboxFull):
-                ref.tell_nowait(Job("second"))
-            await waits
+    async def produce() -> None:
+        waits = ref.ask_nowait(Job("first"))
+        await asyncio.sleep(2)
+        # The abandoned ask is swept out; the room is not ours.
+        with pytest.raises(MailboxFull):
+            ref.tell_nowait(Job("second"))
+        await waits
 
-        await asyncio.gather(produce(), first)
-        assert kinds(await results(abandoned)) == [AskTimeout]
-        assert await ref.ask(Job("end")) == [5.0, "first", "end"]
-
-    world.run(body)
+    await asyncio.gather(produce(), first)
+    assert kinds(await results(abandoned)) == [AskTimeout]
+    assert await ref.ask(Job("end")) == [5.0, "first", "end"]
 
 
-def test_actors_that_wait_for_room_of_each_other_are_a_deadlock(world: World) -> None:
+async def test_actors_that_wait_for_room_of_each_other_are_a_deadlock(system: ActorSystem) -> None:
     """W33, for mailboxes."""
 
     @dataclass(frozen=True)
@@ -447,20 +409,19 @@ def test_actors_that_wait_for_room_of_each_other_are_a_deadlock(world: World) ->
         def text(self, message: str) -> None:
             pass
 
-    async def body(system: ActorSystem) -> None:
-        for bare in (True, False):
-            ref = await system.spawn(Stubborn, "me", mailbox=MemoryMailbox(1))
-            with pytest.raises(Deadlock) as caught:
-                await ref.ask(Fill(ref, bare))
-            assert caught.value.waiting == ("/sim/me waits for /sim/me (room in its mailbox)",)
-            assert "increase the capacity of the full mailboxes" in str(caught.value)
-            await ref.stop()
-            await ref.join()
-
-    world.run(body)
+    for bare in (True, False):
+        ref = await system.spawn(Stubborn, "me", mailbox=MemoryMailbox(1))
+        with pytest.raises(Deadlock) as caught:
+            await ref.ask(Fill(ref, bare))
+        assert caught.value.waiting == ("/sim/me waits for /sim/me (room in its mailbox)",)
+        assert "increase the capacity of the full mailboxes" in str(caught.value)
+        await ref.stop()
+        await ref.join()
 
 
-def test_a_wait_for_room_that_may_end_by_itself_is_no_deadlock(world: World) -> None:
+async def test_a_wait_for_room_that_may_end_by_itself_is_no_deadlock(
+    world: World, system: ActorSystem
+) -> None:
     class Patient(Actor[Any]):
         def __init__(self) -> None:
             self.texts = 0
@@ -490,15 +451,12 @@ def test_a_wait_for_room_that_may_end_by_itself_is_no_deadlock(world: World) -> 
         def count(self, message: int) -> int:
             return self.texts
 
-    async def body(system: ActorSystem) -> None:
-        # In a real task nobody sees that the handler may end by itself.
-        for how in ("coroutine", "race", "timeout")[world.name == "tasks" :]:
-            ref = await system.spawn(Patient, mailbox=MemoryMailbox(1))
-            answer: Any = await ref.ask(Job(how))
-            assert answer == "gave up", how
-            assert await ref.ask(1) == 1
-
-    world.run(body)
+    # In a real task nobody sees that the handler may end by itself.
+    for how in ("coroutine", "race", "timeout")[world.name == "tasks" :]:
+        ref = await system.spawn(Patient, mailbox=MemoryMailbox(1))
+        answer: Any = await ref.ask(Job(how))
+        assert answer == "gave up", how
+        assert await ref.ask(1) == 1
 
 
 # ---------------------------------------------------------------- order
@@ -509,95 +467,80 @@ async def _tell_all(ref: ActorRef[Any], urgencies: list[tuple[Any, int]]) -> Non
         await ref.tell(Job(n), options=SendOptions(priority=priority))
 
 
-def test_the_most_urgent_come_first_and_equals_in_their_order(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(order="priority"))
-        first = await busy_for(ref, 1.0)
-        await _tell_all(ref, [("a", 0), ("b", 5), ("c", -1), ("d", 5), ("e", 0), ("f", 7)])
-        await first
-        answer = await ref.ask(Job("end"), options=SendOptions(priority=-2))
-        assert answer == [1.0, "f", "b", "d", "a", "e", "c", "end"]
-
-    world.run(body)
+async def test_the_most_urgent_come_first_and_equals_in_their_order(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(order="priority"))
+    first = await busy_for(ref, 1.0)
+    await _tell_all(ref, [("a", 0), ("b", 5), ("c", -1), ("d", 5), ("e", 0), ("f", 7)])
+    await first
+    answer = await ref.ask(Job("end"), options=SendOptions(priority=-2))
+    assert answer == [1.0, "f", "b", "d", "a", "e", "c", "end"]
 
 
-def test_equal_messages_of_senders_that_waited_keep_their_order(world: World) -> None:
+async def test_equal_messages_of_senders_that_waited_keep_their_order(system: ActorSystem) -> None:
     """G3: in the original, putters that waited tie, and comparing their messages raises."""
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, order="priority"))
+    first = await busy_for(ref, 1.0)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, order="priority"))
-        first = await busy_for(ref, 1.0)
+    async def produce(name: str) -> None:
+        # Values that cannot be compared with each other.
+        await _tell_all(ref, [((name, n), 1) for n in range(5)])
 
-        async def produce(name: str) -> None:
-            # Values that cannot be compared with each other.
-            await _tell_all(ref, [((name, n), 1) for n in range(5)])
-
-        producers = [asyncio.ensure_future(produce(name)) for name in ("x", "y", "z")]
-        await asyncio.gather(first, *producers)
-        done = (await ref.ask(Job("end")))[1:-1]
-        assert len(done) == 15
-        for name in ("x", "y", "z"):
-            assert [n for who, n in done if who == name] == list(range(5))
-
-    world.run(body)
+    producers = [asyncio.ensure_future(produce(name)) for name in ("x", "y", "z")]
+    await asyncio.gather(first, *producers)
+    done = (await ref.ask(Job("end")))[1:-1]
+    assert len(done) == 15
+    for name in ("x", "y", "z"):
+        assert [n for who, n in done if who == name] == list(range(5))
 
 
-def test_a_full_mailbox_by_priority_drops_the_oldest_of_the_least_urgent(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        mailbox = MemoryMailbox(3, "drop_oldest", "priority")
-        ref = await system.spawn(Worker, mailbox=mailbox)
-        first = await busy_for(ref, 1.0)
-        dropped: list[Any] = []
-        system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLettered)
-        await _tell_all(ref, [("a", 1), ("b", 0), ("c", 0), ("d", 1), ("e", -1), ("f", 0)])
-        await first
-        assert await finished(ref) == [1.0, "a", "d", "f"]
-        assert dropped == ["b", "e", "c"]
+async def test_a_full_mailbox_by_priority_drops_the_oldest_of_the_least_urgent(
+    system: ActorSystem,
+) -> None:
+    mailbox = MemoryMailbox(3, "drop_oldest", "priority")
+    ref = await system.spawn(Worker, mailbox=mailbox)
+    first = await busy_for(ref, 1.0)
+    dropped: list[Any] = []
+    system.events.subscribe(lambda event: dropped.append(event.message.n), DeadLettered)
+    await _tell_all(ref, [("a", 1), ("b", 0), ("c", 0), ("d", 1), ("e", -1), ("f", 0)])
+    await first
+    assert await finished(ref) == [1.0, "a", "d", "f"]
+    assert dropped == ["b", "e", "c"]
 
-    world.run(body)
 
-
-def test_an_urgent_ask_that_timed_out_is_never_handled(world: World) -> None:
+async def test_an_urgent_ask_that_timed_out_is_never_handled(system: ActorSystem) -> None:
     """W12: in the original, abandoned asks run all the same."""
-
-    async def body(system: ActorSystem) -> None:
-        for capacity in (None, 2):
-            for mailbox in (MemoryMailbox(capacity), MemoryMailbox(capacity, order="priority")):
-                ref = await system.spawn(Worker, mailbox=mailbox)
-                first = await busy_for(ref, 5.0)
-                urgent = SendOptions(priority=9)
-                with pytest.raises(AskTimeout):
-                    await ref.ask(Job("late"), timeout=1, options=urgent)
-                with pytest.raises(AskTimeout):
-                    await system.run_free(free_ask(ref, Job("late"), timeout=1, options=urgent))
-                cancelled = asyncio.ensure_future(ref.ask(Job("cancelled"), options=urgent))
-                await asyncio.sleep(0.1)
-                cancelled.cancel()
-                await first
-                assert await ref.ask(Job("end")) == [5.0, "end"]
-
-    world.run(body)
+    for capacity in (None, 2):
+        for mailbox in (MemoryMailbox(capacity), MemoryMailbox(capacity, order="priority")):
+            ref = await system.spawn(Worker, mailbox=mailbox)
+            first = await busy_for(ref, 5.0)
+            urgent = SendOptions(priority=9)
+            with pytest.raises(AskTimeout):
+                await ref.ask(Job("late"), timeout=1, options=urgent)
+            with pytest.raises(AskTimeout):
+                await system.run_free(free_ask(ref, Job("late"), timeout=1, options=urgent))
+            cancelled = asyncio.ensure_future(ref.ask(Job("cancelled"), options=urgent))
+            await asyncio.sleep(0.1)
+            cancelled.cancel()
+            await first
+            assert await ref.ask(Job("end")) == [5.0, "end"]
 
 
 # ---------------------------------------------------------------- restart, stash
 
 
-def test_mail_survives_a_restart(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (MemoryMailbox(3), MemoryMailbox(order="priority"), ThreadedMailbox()):
-            DONE.clear()
-            ref = await system.spawn(Worker, mailbox=mailbox)
-            first = await busy_for(ref, 1.0)
+async def test_mail_survives_a_restart(system: ActorSystem) -> None:
+    for mailbox in (MemoryMailbox(3), MemoryMailbox(order="priority"), ThreadedMailbox()):
+        DONE.clear()
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        first = await busy_for(ref, 1.0)
 
-            async def produce(ref: ActorRef[Any]) -> None:
-                for n in ("a", "break", "b", "break", "c", "d"):
-                    await ref.tell(Job(n))
+        async def produce(ref: ActorRef[Any]) -> None:
+            for n in ("a", "break", "b", "break", "c", "d"):
+                await ref.tell(Job(n))
 
-            await produce(ref)
-            await first
-            assert await finished(ref) == [1.0, "a", "break", "b", "break", "c", "d"]
-
-    world.run(body)
+        await produce(ref)
+        await first
+        assert await finished(ref) == [1.0, "a", "break", "b", "break", "c", "d"]
 
 
 @dataclass(frozen=True)
@@ -623,35 +566,33 @@ class Shop(Actor[Any]):
         return unstash_all()
 
 
-def test_what_is_set_aside_comes_before_the_mail_and_takes_no_room(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        for mailbox in (MemoryMailbox(2), MemoryMailbox(2, order="priority")):
-            ref = await system.spawn(Shop, mailbox=mailbox)
+async def test_what_is_set_aside_comes_before_the_mail_and_takes_no_room(
+    system: ActorSystem,
+) -> None:
+    for mailbox in (MemoryMailbox(2), MemoryMailbox(2, order="priority")):
+        ref = await system.spawn(Shop, mailbox=mailbox)
 
-            async def produce(ref: ActorRef[Any]) -> Any:
-                for n in range(5):
-                    await ref.tell(Job(n))
-                await ref.tell(Open())
-                return await ref.ask(Job("end"))
+        async def produce(ref: ActorRef[Any]) -> Any:
+            for n in range(5):
+                await ref.tell(Job(n))
+            await ref.tell(Open())
+            return await ref.ask(Job("end"))
 
-            assert await produce(ref) == [0, 1, 2, 3, 4, "end"]
-
-    world.run(body)
+        assert await produce(ref) == [0, 1, 2, 3, 4, "end"]
 
 
 @pytest.mark.parametrize("mode", ["graceful", "current", "now"])
-def test_what_is_set_aside_is_refused_when_the_actor_stops(world: World, mode: Any) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Shop, mailbox=MemoryMailbox(2))
-        asked = [asyncio.ensure_future(ref.ask(Job(n))) for n in range(3)]
-        await asyncio.sleep(1)
-        await ref.stop(mode)
-        assert kinds(await results(*asked)) == [ActorStopped] * 3
+async def test_what_is_set_aside_is_refused_when_the_actor_stops(
+    system: ActorSystem, mode: Any
+) -> None:
+    ref = await system.spawn(Shop, mailbox=MemoryMailbox(2))
+    asked = [asyncio.ensure_future(ref.ask(Job(n))) for n in range(3)]
+    await asyncio.sleep(1)
+    await ref.stop(mode)
+    assert kinds(await results(*asked)) == [ActorStopped] * 3
 
-    world.run(body)
 
-
-def test_controls_come_before_the_mail(world: World) -> None:
+async def test_controls_come_before_the_mail(system: ActorSystem) -> None:
     """What a failed ask leaves to do, and an escalated failure, is done at once."""
 
     class Parent(Actor[Any]):
@@ -665,41 +606,35 @@ def test_controls_come_before_the_mail(world: World) -> None:
         def child_of(self, message: str) -> ActorRef[Any]:
             return self.child
 
-    async def body(system: ActorSystem) -> None:
-        DONE.clear()
-        parent = await system.spawn(Parent, mailbox=MemoryMailbox(5))
-        child = await parent.ask("child")
-        broken = child.ask_nowait(Job("break"))
-        later = child.ask_nowait(Job("later"))
-        assert kinds(await results(broken)) == [ValueError]
-        assert await later == ["later"]  # of the instance that took its place
-
-    world.run(body)
+    DONE.clear()
+    parent = await system.spawn(Parent, mailbox=MemoryMailbox(5))
+    child = await parent.ask("child")
+    broken = child.ask_nowait(Job("break"))
+    later = child.ask_nowait(Job("later"))
+    assert kinds(await results(broken)) == [ValueError]
+    assert await later == ["later"]  # of the instance that took its place
 
 
 # ---------------------------------------------------------------- time to live
 
 
-def test_a_message_that_waited_too_long_is_dropped(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(time_to_live=2))
-        first = await busy_for(ref, 5.0)
-        asked = asyncio.ensure_future(ref.ask(Job("ask")))
-        await ref.tell(Job("tell"))
-        await ref.tell(Job("patient"), options=SendOptions(time_to_live=60))
-        await first
-        with pytest.raises(MessageDropped, match="longer than its time to live, 2 s"):
-            await asked
-        assert await ref.ask(Job("end")) == [5.0, "patient", "end"]
-        assert [each.message for each in system.dead_letters] == [Job("tell")]
+async def test_a_message_that_waited_too_long_is_dropped(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(time_to_live=2))
+    first = await busy_for(ref, 5.0)
+    asked = asyncio.ensure_future(ref.ask(Job("ask")))
+    await ref.tell(Job("tell"))
+    await ref.tell(Job("patient"), options=SendOptions(time_to_live=60))
+    await first
+    with pytest.raises(MessageDropped, match="longer than its time to live, 2 s"):
+        await asked
+    assert await ref.ask(Job("end")) == [5.0, "patient", "end"]
+    assert [each.message for each in system.dead_letters] == [Job("tell")]
 
-        plain = await system.spawn(Worker)
-        first = await busy_for(plain, 5.0)
-        await plain.tell(Job("short"), options=SendOptions(time_to_live=1))
-        await first
-        assert await plain.ask(Job("end")) == [5.0, "end"]
-
-    world.run(body)
+    plain = await system.spawn(Worker)
+    first = await busy_for(plain, 5.0)
+    await plain.tell(Job("short"), options=SendOptions(time_to_live=1))
+    await first
+    assert await plain.ask(Job("end")) == [5.0, "end"]
 
 
 class Pauses(Actor[int]):
@@ -730,37 +665,31 @@ WAYS: dict[str, Callable[[ActorSystem, ActorRef[Any], int, SendOptions], Awaitab
 )
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("actor", [Pauses, pool(Pauses, 1)], ids=["actor", "pool"])
-def test_an_ask_ends_when_its_time_to_live_is_over(
-    world: World, actor: Any, way: str, message: int, busy: bool, ends_after: int
+async def test_an_ask_ends_when_its_time_to_live_is_over(
+    system: ActorSystem, actor: Any, way: str, message: int, busy: bool, ends_after: int
 ) -> None:
-    async def body(system: ActorSystem) -> float:
-        ref: ActorRef[Any] = await system.spawn(actor)
-        if busy:
-            await ref.tell(9)
-            await asyncio.sleep(0.1)
-        began = asyncio.get_running_loop().time()
-        with pytest.raises(MessageDropped, match="longer than its time to live, 2 s"):
-            await WAYS[way](system, ref, message, SendOptions(time_to_live=2))
-        return asyncio.get_running_loop().time() - began
-
-    assert world.run(body) == pytest.approx(ends_after, abs=0.1)
+    ref: ActorRef[Any] = await system.spawn(actor)
+    if busy:
+        await ref.tell(9)
+        await asyncio.sleep(0.1)
+    began = asyncio.get_running_loop().time()
+    with pytest.raises(MessageDropped, match="longer than its time to live, 2 s"):
+        await WAYS[way](system, ref, message, SendOptions(time_to_live=2))
+    assert asyncio.get_running_loop().time() - began == pytest.approx(ends_after, abs=0.1)
 
 
-def test_what_has_outlived_itself_makes_room(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        mailbox = MemoryMailbox(2, "reject", time_to_live=1)
-        ref = await system.spawn(Worker, mailbox=mailbox)
-        first = await busy_for(ref, 5.0)
-        asked = asyncio.ensure_future(ref.ask(Job("old")))
-        await ref.tell(Job("old, too"))
-        await asyncio.sleep(2)
-        await ref.tell(Job("new"), options=SendOptions(time_to_live=60))
-        assert kinds(await results(asked)) == [MessageDropped]
-        await first
-        assert await ref.ask(Job("end")) == [5.0, "new", "end"]
-        assert [each.message for each in system.dead_letters] == [Job("old, too")]
-
-    world.run(body)
+async def test_what_has_outlived_itself_makes_room(system: ActorSystem) -> None:
+    mailbox = MemoryMailbox(2, "reject", time_to_live=1)
+    ref = await system.spawn(Worker, mailbox=mailbox)
+    first = await busy_for(ref, 5.0)
+    asked = asyncio.ensure_future(ref.ask(Job("old")))
+    await ref.tell(Job("old, too"))
+    await asyncio.sleep(2)
+    await ref.tell(Job("new"), options=SendOptions(time_to_live=60))
+    assert kinds(await results(asked)) == [MessageDropped]
+    await first
+    assert await ref.ask(Job("end")) == [5.0, "new", "end"]
+    assert [each.message for each in system.dead_letters] == [Job("old, too")]
 
 
 # ---------------------------------------------------------------- inboxes of one's own
@@ -834,43 +763,39 @@ def test_an_inbox_that_fails_for_a_moment_ends_nobody(
     assert "the mailbox of /sim/worker failed; the next attempt follows soon" in caplog.text
 
 
-def test_a_failing_inbox_loses_nothing_when_its_actor_stops(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        shelf = Shelf()
-        ref = await system.spawn(Worker, mailbox=Shelves(shelf))
-        first = await busy_for(ref, 1.0)
-        asked = asyncio.ensure_future(ref.ask(Job("ask")))
+async def test_a_failing_inbox_loses_nothing_when_its_actor_stops(system: ActorSystem) -> None:
+    shelf = Shelf()
+    ref = await system.spawn(Worker, mailbox=Shelves(shelf))
+    first = await busy_for(ref, 1.0)
+    asked = asyncio.ensure_future(ref.ask(Job("ask")))
+    await ref.tell(Job("tell"))
+    await asyncio.sleep(0.1)
+    shelf.fails = 2
+    await ref.stop("now")
+    assert kinds(await results(first, asked)) == [ActorStopped, ActorStopped]
+    await ref.join()
+    assert [each.message for each in system.dead_letters] == [Job("tell")]
+
+
+async def test_an_inbox_that_takes_nothing_in_says_so_to_the_sender(system: ActorSystem) -> None:
+    shelf = Shelf()
+    ref = await system.spawn(Worker, mailbox=Shelves(shelf))
+    first = await busy_for(ref, 1.0)
+    shelf.refuses = True
+    with pytest.raises(ConnectionError):
         await ref.tell(Job("tell"))
-        await asyncio.sleep(0.1)
-        shelf.fails = 2
-        await ref.stop("now")
-        assert kinds(await results(first, asked)) == [ActorStopped, ActorStopped]
-        await ref.join()
-        assert [each.message for each in system.dead_letters] == [Job("tell")]
-
-    world.run(body)
-
-
-def test_an_inbox_that_takes_nothing_in_says_so_to_the_sender(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        shelf = Shelf()
-        ref = await system.spawn(Worker, mailbox=Shelves(shelf))
-        first = await busy_for(ref, 1.0)
-        shelf.refuses = True
-        with pytest.raises(ConnectionError):
-            await ref.tell(Job("tell"))
-        with pytest.raises(MessageDropped, match="its mailbox failed: ConnectionError"):
-            await ref.ask(Job("ask"))
-        failed = await system.run_free(free_ask(ref, Job("free")).attempt())
-        assert isinstance(failed.failure(), MessageDropped)
-        await first
-        shelf.refuses = False
-        assert await ref.ask(Job("end")) == [1.0, "end"]
-
-    world.run(body)
+    with pytest.raises(MessageDropped, match="its mailbox failed: ConnectionError"):
+        await ref.ask(Job("ask"))
+    failed = await system.run_free(free_ask(ref, Job("free")).attempt())
+    assert isinstance(failed.failure(), MessageDropped)
+    await first
+    shelf.refuses = False
+    assert await ref.ask(Job("end")) == [1.0, "end"]
 
 
-def test_room_that_appears_by_itself_goes_to_who_has_waited_longest(world: World) -> None:
+async def test_room_that_appears_by_itself_goes_to_who_has_waited_longest(
+    system: ActorSystem,
+) -> None:
     class Elastic(Shelf):
         closed = True
 
@@ -878,38 +803,32 @@ def test_room_that_appears_by_itself_goes_to_who_has_waited_longest(world: World
         def put(self, item: Queued) -> Any:
             return Full.WAIT if self.closed else super().put(item)
 
-    async def body(system: ActorSystem) -> None:
-        shelf = Elastic()
-        ref = await system.spawn(Worker, mailbox=Shelves(shelf))
+    shelf = Elastic()
+    ref = await system.spawn(Worker, mailbox=Shelves(shelf))
 
-        async def produce() -> list[Any]:
-            first = ref.ask_nowait(Job("first"))
-            await asyncio.sleep(1)
-            shelf.closed = False
-            last = ref.ask_nowait(Job("last"))
-            await first
-            return await last
-
-        assert await produce() == ["first", "last"]
-
-    world.run(body)
-
-
-def test_items_that_arrive_by_another_way_wake_the_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        shelf = Shelf()
-        ref = await system.spawn(Worker, mailbox=Shelves(shelf))
-        for n in range(3):
-            shelf.items.append(Parcel(Job(n)))
-            shelf.wake()
+    async def produce() -> list[Any]:
+        first = ref.ask_nowait(Job("first"))
         await asyncio.sleep(1)
-        assert await ref.ask(Job("end")) == [0, 1, 2, "end"]
-        shelf.items.append(Parcel(Job("left")))
-        await ref.stop("now")
-        await ref.join()
-        assert [each.message for each in system.dead_letters] == [Job("left")]
+        shelf.closed = False
+        last = ref.ask_nowait(Job("last"))
+        await first
+        return await last
 
-    world.run(body)
+    assert await produce() == ["first", "last"]
+
+
+async def test_items_that_arrive_by_another_way_wake_the_actor(system: ActorSystem) -> None:
+    shelf = Shelf()
+    ref = await system.spawn(Worker, mailbox=Shelves(shelf))
+    for n in range(3):
+        shelf.items.append(Parcel(Job(n)))
+        shelf.wake()
+    await asyncio.sleep(1)
+    assert await ref.ask(Job("end")) == [0, 1, 2, "end"]
+    shelf.items.append(Parcel(Job("left")))
+    await ref.stop("now")
+    await ref.join()
+    assert [each.message for each in system.dead_letters] == [Job("left")]
 
 
 @pytest.mark.parametrize(
@@ -920,8 +839,8 @@ def test_items_that_arrive_by_another_way_wake_the_actor(world: World) -> None:
     ],
     ids=["raises", "drops"],
 )
-def test_what_an_inbox_does_to_those_who_wait_for_room_they_learn(
-    world: World, answer: Any, ends: list[Any], dead: int
+async def test_what_an_inbox_does_to_those_who_wait_for_room_they_learn(
+    system: ActorSystem, answer: Any, ends: list[Any], dead: int
 ) -> None:
     class Sudden(Shelf):
         """Makes senders wait, and then does not take what they send."""
@@ -936,23 +855,20 @@ def test_what_an_inbox_does_to_those_who_wait_for_room_they_learn(
                 raise answer
             return item
 
-    async def body(system: ActorSystem) -> None:
-        shelf = Sudden()
-        ref = await system.spawn(Worker, mailbox=Shelves(shelf))
-        first = await busy_for(ref, 1.0)
-        waits = [asyncio.ensure_future(ref.tell(Job("in")))]
+    shelf = Sudden()
+    ref = await system.spawn(Worker, mailbox=Shelves(shelf))
+    first = await busy_for(ref, 1.0)
+    waits = [asyncio.ensure_future(ref.tell(Job("in")))]
+    await asyncio.sleep(0.1)
+    for way in (ref.ask, ref.tell, ref.ask):
+        waits.append(asyncio.ensure_future(cast("Any", way)(Job("waits"))))
         await asyncio.sleep(0.1)
-        for way in (ref.ask, ref.tell, ref.ask):
-            waits.append(asyncio.ensure_future(cast("Any", way)(Job("waits"))))
-            await asyncio.sleep(0.1)
-        shelf.busy = False
-        assert kinds(await results(*waits)) == ends
-        await first
-        shelf.busy = True
-        assert await ref.ask(Job("end")) == [1.0, "in", "end"]
-        assert len(system.dead_letters) == dead
-
-    world.run(body)
+    shelf.busy = False
+    assert kinds(await results(*waits)) == ends
+    await first
+    shelf.busy = True
+    assert await ref.ask(Job("end")) == [1.0, "in", "end"]
+    assert len(system.dead_letters) == dead
 
 
 def test_an_inbox_that_cannot_be_closed_does_not_keep_its_actor_from_stopping(
@@ -974,38 +890,34 @@ def test_an_inbox_that_cannot_be_closed_does_not_keep_its_actor_from_stopping(
     assert "the mailbox of /sim/worker failed to close" in caplog.text
 
 
-def test_mail_that_was_there_before_the_actor_waits_for_its_start(world: World) -> None:
+async def test_mail_that_was_there_before_the_actor_waits_for_its_start(
+    system: ActorSystem,
+) -> None:
     class Late(Worker):
         @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
             DONE.append("started")
 
-    async def body(system: ActorSystem) -> None:
-        DONE.clear()
-        shelf = Shelf()
-        shelf.items.append(Parcel(Job("early")))
-        shelf.attach = lambda wake: wake()  # type: ignore[method-assign]
-        ref = await system.spawn(Late, mailbox=Shelves(shelf))
-        await ref.ask(Job("end"))
-        assert DONE == ["started", "early", "end"]
-
-    world.run(body)
+    DONE.clear()
+    shelf = Shelf()
+    shelf.items.append(Parcel(Job("early")))
+    shelf.attach = lambda wake: wake()  # type: ignore[method-assign]
+    ref = await system.spawn(Late, mailbox=Shelves(shelf))
+    await ref.ask(Job("end"))
+    assert DONE == ["started", "early", "end"]
 
 
 @in_one_world
-def test_a_mailbox_that_opens_no_inbox_is_refused(world: World) -> None:
+async def test_a_mailbox_that_opens_no_inbox_is_refused(system: ActorSystem) -> None:
     class Wrong(Mailbox):
         @override
         def open(self) -> Any:
             return []
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match=r"Wrong.open must return an Inbox or None, got \[\]"):
-            await system.spawn(Worker, "w", mailbox=Wrong())
-        await system.spawn(Worker, "w")
-
-    world.run(body)
+    with pytest.raises(TypeError, match=r"Wrong.open must return an Inbox or None, got \[\]"):
+        await system.spawn(Worker, "w", mailbox=Wrong())
+    await system.spawn(Worker, "w")
 
 
 # ---------------------------------------------------------------- threads, live
@@ -1200,17 +1112,14 @@ def test_idle_actors_with_threaded_mailboxes_own_no_threads() -> None:
     live(body)
 
 
-def test_a_threaded_mailbox_is_like_others_to_its_own_thread(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=ThreadedMailbox(1))
-        first = await busy_for(ref, 1.0)
-        await ref.tell(Job(1))
-        with pytest.raises(MailboxFull):
-            await ref.tell(Job(2))
-        await first
-        assert await finished(ref) == [1.0, 1]
-
-    world.run(body)
+async def test_a_threaded_mailbox_is_like_others_to_its_own_thread(system: ActorSystem) -> None:
+    ref = await system.spawn(Worker, mailbox=ThreadedMailbox(1))
+    first = await busy_for(ref, 1.0)
+    await ref.tell(Job(1))
+    with pytest.raises(MailboxFull):
+        await ref.tell(Job(2))
+    await first
+    assert await finished(ref) == [1.0, 1]
 
 
 # ---------------------------------------------------------------- values
@@ -1250,7 +1159,7 @@ def test_what_makes_no_sense_is_refused_when_it_is_written(
         make()
 
 
-def test_many_producers_of_all_kinds_lose_nothing(world: World) -> None:
+async def test_many_producers_of_all_kinds_lose_nothing(system: ActorSystem) -> None:
     """Tasks, actors and programs through one slot."""
 
     class Producer(Actor[Any]):
@@ -1262,28 +1171,25 @@ def test_many_producers_of_all_kinds_lose_nothing(world: World) -> None:
             for n in range(5):
                 await self.ref.tell(Job((message, n)))
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
-        producers = [await system.spawn(lambda: Producer(ref)) for _ in range(3)]
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    producers = [await system.spawn(lambda: Producer(ref)) for _ in range(3)]
 
-        async def task(name: str) -> None:
-            for n in range(5):
-                await ref.tell(Job((name, n)))
+    async def task(name: str) -> None:
+        for n in range(5):
+            await ref.tell(Job((name, n)))
 
-        def run(name: str) -> Program[Any]:
-            program: Program[Any] = free_sleep(0)
-            for n in range(5):
-                program = program.then(free_tell(ref, Job((name, n))))
-            return program
+    def run(name: str) -> Program[Any]:
+        program: Program[Any] = free_sleep(0)
+        for n in range(5):
+            program = program.then(free_tell(ref, Job((name, n))))
+        return program
 
-        await asyncio.gather(
-            *(task(f"task {n}") for n in range(3)),
-            *(each.ask(f"actor {n}") for n, each in enumerate(producers)),
-            system.run_free(gather([run(f"run {n}") for n in range(3)])),
-        )
-        done = (await ref.ask(Job("end")))[:-1]
-        assert len(done) == 45
-        for name in {name for name, _ in done}:
-            assert [n for who, n in done if who == name] == list(range(5))
-
-    world.run(body)
+    await asyncio.gather(
+        *(task(f"task {n}") for n in range(3)),
+        *(each.ask(f"actor {n}") for n, each in enumerate(producers)),
+        system.run_free(gather([run(f"run {n}") for n in range(3)])),
+    )
+    done = (await ref.ask(Job("end")))[:-1]
+    assert len(done) == 45
+    for name in {name for name, _ in done}:
+        assert [n for who, n in done if who == name] == list(range(5))

@@ -347,24 +347,21 @@ def test_the_first_failure_interrupts_the_rest_and_awaits_them(world: World) -> 
     assert 2 not in log
 
 
-def test_sequence_takes_classes_refs_and_paths_and_bounds_them(world: World) -> None:
-    async def main(system: ActorSystem) -> Any:
-        boss = await system.spawn(Boss, "boss")
-        worker = await system.spawn(Worker, "worker")
+async def test_sequence_takes_classes_refs_and_paths_and_bounds_them(system: ActorSystem) -> None:
+    boss = await system.spawn(Boss, "boss")
+    worker = await system.spawn(Worker, "worker")
 
-        async def body(self: Boss) -> Any:
-            begin = asyncio.get_running_loop().time()
-            asks = [(worker, Work(1)), ("/worker", Work(2)), (Worker, Work(3))]
-            got = await self.context.sequence(asks)
-            got += await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker)
-            passed = [round(asyncio.get_running_loop().time() - begin)]
-            await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker, concurrency=2)
-            passed.append(round(asyncio.get_running_loop().time() - begin))
-            return got, passed
+    async def body(self: Boss) -> Any:
+        begin = asyncio.get_running_loop().time()
+        asks = [(worker, Work(1)), ("/worker", Work(2)), (Worker, Work(3))]
+        got = await self.context.sequence(asks)
+        got += await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker)
+        passed = [round(asyncio.get_running_loop().time() - begin)]
+        await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker, concurrency=2)
+        passed.append(round(asyncio.get_running_loop().time() - begin))
+        return got, passed
 
-        return await boss.ask(body)
-
-    assert world.run(main) == ([1, 2, 3, 4, 5, 6], [12, 33])
+    assert await boss.ask(body) == ([1, 2, 3, 4, 5, 6], [12, 33])
 
 
 def test_race_answers_the_first_success_and_interrupts_the_others(world: World) -> None:
@@ -493,43 +490,37 @@ def test_tasks_of_a_handler_may_ask_as_its_actor(world: World) -> None:
     assert run(world, body) == [1, 2]
 
 
-def test_an_ask_of_a_task_is_on_no_cycle_since_its_actor_is_free(world: World) -> None:
-    async def main(system: ActorSystem) -> Any:
-        boss = await system.spawn(Boss, "boss")
-        other = await system.spawn(Boss, "other")
+async def test_an_ask_of_a_task_is_on_no_cycle_since_its_actor_is_free(system: ActorSystem) -> None:
+    boss = await system.spawn(Boss, "boss")
+    other = await system.spawn(Boss, "other")
 
-        async def asks_back(_self: Boss) -> Any:
-            return await boss.ask("free")
+    async def asks_back(_self: Boss) -> Any:
+        return await boss.ask("free")
 
-        def begin(self: Boss) -> Any:
-            return [asyncio.create_task(self.context.ask(other, asks_back))]
+    def begin(self: Boss) -> Any:
+        return [asyncio.create_task(self.context.ask(other, asks_back))]
 
-        (task,) = await boss.ask(begin)
-        return await task
-
-    assert world.run(main) == "free"
+    (task,) = await boss.ask(begin)
+    assert await task == "free"
 
 
-def test_a_task_that_outlives_its_actor_is_not_left_waiting(world: World) -> None:
-    async def main(system: ActorSystem) -> Any:
-        boss = await system.spawn(Boss, "boss")
-        worker = await system.spawn(Worker, "worker")
-        tasks: list[asyncio.Task[Any]] = []
+async def test_a_task_that_outlives_its_actor_is_not_left_waiting(system: ActorSystem) -> None:
+    boss = await system.spawn(Boss, "boss")
+    worker = await system.spawn(Worker, "worker")
+    tasks: list[asyncio.Task[Any]] = []
 
-        async def body(self: Boss) -> None:
-            tasks.append(asyncio.create_task(self.context.ask(Worker, Work(1, 100))))
-            tasks.append(asyncio.create_task(self.context.sequence([(worker, Work(2, 100))])))
-            await asyncio.sleep(1)
+    async def body(self: Boss) -> None:
+        tasks.append(asyncio.create_task(self.context.ask(Worker, Work(1, 100))))
+        tasks.append(asyncio.create_task(self.context.sequence([(worker, Work(2, 100))])))
+        await asyncio.sleep(1)
 
-        await boss.ask(body)
-        await boss.stop("now")
-        for task in tasks:
-            with pytest.raises(ActorStopped):
-                await task
-        await worker.stop("now")
-        return len(tasks)
-
-    assert world.run(main) == 2
+    await boss.ask(body)
+    await boss.stop("now")
+    for task in tasks:
+        with pytest.raises(ActorStopped):
+            await task
+    await worker.stop("now")
+    assert len(tasks) == 2
 
 
 # ---------------------------------------------------------------- wrong arguments
@@ -684,12 +675,11 @@ FOR_EVER: dict[str, Callable[[Any, Any], Any]] = {
 
 
 @pytest.mark.parametrize("way", FOR_EVER)
-def test_an_infinite_timeout_waits_for_ever_whatever_the_default(world: World, way: str) -> None:
-    async def body(_: ActorSystem) -> None:
-        async with ActorSystem("shop", ask_timeout=5) as system:
-            ref = await system.spawn(Late, "late")
-            uses = await system.spawn(Uses, "uses")
-            use: Callable[[Any], Any] = lambda context: FOR_EVER[way](context, ref)  # noqa: E731
-            assert await uses.ask(use, timeout=math.inf) == "x"
-
-    world.run(body)
+async def test_an_infinite_timeout_waits_for_ever_whatever_the_default(
+    world: World, way: str
+) -> None:
+    async with ActorSystem("shop", ask_timeout=5) as system:
+        ref = await system.spawn(Late, "late")
+        uses = await system.spawn(Uses, "uses")
+        use: Callable[[Any], Any] = lambda context: FOR_EVER[way](context, ref)  # noqa: E731
+        assert await uses.ask(use, timeout=math.inf) == "x"

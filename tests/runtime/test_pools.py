@@ -146,21 +146,22 @@ def test_workers_share_one_mailbox_and_each_handles_one_message(world: World) ->
         ]
 
 
-def test_a_pool_is_spawned_in_every_way(world: World) -> None:
+async def test_a_pool_is_spawned_in_every_way(system: ActorSystem) -> None:
     class Parent(Actor[Job]):
         @handler
         async def job(self, message: Job) -> Any:
             kid: ActorRef[Any] = await self.context.spawn(pool(lambda: Worker(Log()), 2), "kids")
             return await kid.ask(Job())
 
-    async def body(system: ActorSystem) -> Any:
-        parent = await system.spawn(Parent, "parent")
-        described = pool(lambda: Worker(Log()), 2)
-        free: ActorRef[Any] = await system.run_free(free_spawn(described, "free"))
-        again: ActorRef[Any] = await system.spawn(described, "again")
-        return await parent.ask(Job()), await free.ask(Job()), await again.ask(Job())
-
-    assert world.run(body) == ("/parent/kids/1", "/free/1", "/again/1")
+    parent = await system.spawn(Parent, "parent")
+    described = pool(lambda: Worker(Log()), 2)
+    free: ActorRef[Any] = await system.run_free(free_spawn(described, "free"))
+    again: ActorRef[Any] = await system.spawn(described, "again")
+    assert (await parent.ask(Job()), await free.ask(Job()), await again.ask(Job())) == (
+        "/parent/kids/1",
+        "/free/1",
+        "/again/1",
+    )
 
 
 def test_a_failure_fails_that_message_only(world: World) -> None:

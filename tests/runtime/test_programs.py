@@ -222,13 +222,10 @@ class Caller(Actor[Any]):
 
 
 @pytest.mark.parametrize("how", ["await", "program", "sequence"])
-def test_w40_the_sender_is_set(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        counter = await system.spawn(Counter, "counter")
-        caller = await system.spawn(lambda: Caller(counter), "caller")
-        assert await caller.ask(how) == caller
-
-    world.run(body)
+async def test_w40_the_sender_is_set(system: ActorSystem, how: str) -> None:
+    counter = await system.spawn(Counter, "counter")
+    caller = await system.spawn(lambda: Caller(counter), "caller")
+    assert await caller.ask(how) == caller
 
 
 def test_w40_what_a_listener_raises_is_logged_and_the_others_are_told(

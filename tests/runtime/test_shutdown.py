@@ -141,18 +141,17 @@ def test_drain_handles_what_messages_lead_to(world: World) -> None:
     assert {entry for entry in log if "stopped" in entry} == set(log[-3:])
 
 
-def test_while_it_drains_actors_ask_each_other_spawn_and_use_tasks(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a, b = await system.spawn(Worker, "a"), await system.spawn(Worker, "b")
-        asks = [
-            asyncio.ensure_future(a.ask(job))
-            for job in (Job("ask", b), Job("ask in tasks", [b, b]), Job("spawn"))
-        ]
-        await asyncio.sleep(0.5)
-        await system.shutdown()
-        return await asyncio.gather(*asks)
-
-    assert world.run(body) == ["a", [1, 1], "from the child"]
+async def test_while_it_drains_actors_ask_each_other_spawn_and_use_tasks(
+    system: ActorSystem,
+) -> None:
+    a, b = await system.spawn(Worker, "a"), await system.spawn(Worker, "b")
+    asks = [
+        asyncio.ensure_future(a.ask(job))
+        for job in (Job("ask", b), Job("ask in tasks", [b, b]), Job("spawn"))
+    ]
+    await asyncio.sleep(0.5)
+    await system.shutdown()
+    assert await asyncio.gather(*asks) == ["a", [1, 1], "from the child"]
 
 
 def test_after_current_ends_the_current_messages_and_refuses_the_queued(world: World) -> None:
@@ -233,14 +232,11 @@ def test_the_deadline_kills_in_every_mode(world: World, mode: ShutdownMode) -> N
     assert 4.9 < world.run(body) < 6.5
 
 
-def test_without_a_timeout_it_waits_as_long_as_it_takes(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        task = await later(a.ask(Job("sleep", 1000)))
-        await system.shutdown(timeout=None)
-        return await task
-
-    assert world.run(body) is None
+async def test_without_a_timeout_it_waits_as_long_as_it_takes(system: ActorSystem) -> None:
+    a = await system.spawn(Worker, "a")
+    task = await later(a.ask(Job("sleep", 1000)))
+    await system.shutdown(timeout=None)
+    assert await task is None
 
 
 # ---------------------------------------------------------------- the order
@@ -386,14 +382,11 @@ def test_when_its_time_is_over_the_condition_counts_no_more(world: World) -> Non
     assert 4.9 < world.run(body) < 6.5
 
 
-def test_a_condition_that_raises_stops_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        with pytest.raises(ZeroDivisionError):
-            await system.shutdown(When(lambda: bool(1 // 0)))
-        return await a.ask(Job("echo", "alive"))
-
-    assert world.run(body) == "alive"
+async def test_a_condition_that_raises_stops_nothing(system: ActorSystem) -> None:
+    a = await system.spawn(Worker, "a")
+    with pytest.raises(ZeroDivisionError):
+        await system.shutdown(When(lambda: bool(1 // 0)))
+    assert await a.ask(Job("echo", "alive")) == "alive"
 
 
 def never_ready(name: str) -> bool:
@@ -414,20 +407,17 @@ def test_each_condition_is_asked_as_often_as_it_says(world: World) -> None:
     assert log.count("seldom") == 2 < log.count("often")
 
 
-def test_another_shutdown_ends_the_wait_for_a_condition(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Worker, "a")
-        waiting = await later(system.shutdown(When(lambda: False, poll=1e5), timeout=None))
-        given_up = await later(system.shutdown(When(lambda: False), timeout=None))
-        given_up.cancel()
-        await asyncio.sleep(1)
-        assert not system_of(system).closing
-        began = now()
-        await system.shutdown()
-        await waiting
-        assert now() - began < 10
-
-    world.run(body)
+async def test_another_shutdown_ends_the_wait_for_a_condition(system: ActorSystem) -> None:
+    await system.spawn(Worker, "a")
+    waiting = await later(system.shutdown(When(lambda: False, poll=1e5), timeout=None))
+    given_up = await later(system.shutdown(When(lambda: False), timeout=None))
+    given_up.cancel()
+    await asyncio.sleep(1)
+    assert not system_of(system).closing
+    began = now()
+    await system.shutdown()
+    await waiting
+    assert now() - began < 10
 
 
 @in_one_world
@@ -440,16 +430,13 @@ def test_another_shutdown_ends_the_wait_for_a_condition(world: World) -> None:
         ("now", {"timeout": "1"}, TypeError, "shutdown: timeout must be a number"),
     ],
 )
-def test_bad_arguments_are_refused_and_nothing_begins(
-    world: World, mode: Any, options: Any, error: Any, text: str
+async def test_bad_arguments_are_refused_and_nothing_begins(
+    system: ActorSystem, mode: Any, options: Any, error: Any, text: str
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        with pytest.raises(error, match=text):
-            await system.shutdown(mode, **options)
-        return await a.ask(Job("echo", 1))
-
-    assert world.run(body) == 1
+    a = await system.spawn(Worker, "a")
+    with pytest.raises(error, match=text):
+        await system.shutdown(mode, **options)
+    assert await a.ask(Job("echo", 1)) == 1
 
 
 @pytest.mark.parametrize(
@@ -469,24 +456,23 @@ def test_a_condition_that_can_never_work_is_refused(arguments: Any, error: Any, 
 # ---------------------------------------------------------------- several calls
 
 
-def test_a_more_urgent_call_escalates_and_both_wait_for_the_same_end(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        ask = await later(a.ask(Job("sleep", 1e6)))
-        began = now()
-        calls = [await later(system.shutdown(timeout=None))]
-        calls.append(await later(system.shutdown("after_current", timeout=None)))
-        calls.append(await later(system.shutdown("drain", timeout=None)))
-        await asyncio.sleep(2)
-        assert not any(call.done() for call in calls)
-        calls.append(await later(system.shutdown("now", timeout=None)))
-        await asyncio.gather(*calls)
-        with pytest.raises(ActorStopped):
-            await ask
-        await system.shutdown()
-        return now() - began
-
-    assert world.run(body) < 4
+async def test_a_more_urgent_call_escalates_and_both_wait_for_the_same_end(
+    system: ActorSystem,
+) -> None:
+    a = await system.spawn(Worker, "a")
+    ask = await later(a.ask(Job("sleep", 1e6)))
+    began = now()
+    calls = [await later(system.shutdown(timeout=None))]
+    calls.append(await later(system.shutdown("after_current", timeout=None)))
+    calls.append(await later(system.shutdown("drain", timeout=None)))
+    await asyncio.sleep(2)
+    assert not any(call.done() for call in calls)
+    calls.append(await later(system.shutdown("now", timeout=None)))
+    await asyncio.gather(*calls)
+    with pytest.raises(ActorStopped):
+        await ask
+    await system.shutdown()
+    assert now() - began < 4
 
 
 def test_the_earliest_deadline_counts(world: World) -> None:
@@ -588,17 +574,16 @@ def test_the_finalisers_of_runs_use_the_actors_while_outsiders_may_not(world: Wo
     "what",
     ["shutdown", "shutdown in a task", "shutdown in a gather", "shutdown by a program"],
 )
-def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang_o13(world: World, what: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        began = now()
-        with pytest.raises(Exception, match="call shutdown outside of actors"):
-            await a.ask(Job(what))
-        assert now() - began < 1
-        assert not system_of(system).closing
-        return await a.ask(Job("echo", "alive"))
-
-    assert world.run(body) == "alive"
+async def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang_o13(
+    system: ActorSystem, what: str
+) -> None:
+    a = await system.spawn(Worker, "a")
+    began = now()
+    with pytest.raises(Exception, match="call shutdown outside of actors"):
+        await a.ask(Job(what))
+    assert now() - began < 1
+    assert not system_of(system).closing
+    assert await a.ask(Job("echo", "alive")) == "alive"
 
 
 def test_a_handler_may_begin_it_without_waiting(world: World) -> None:
@@ -679,22 +664,19 @@ def test_a_drain_ends_after_failures_and_waits_for_the_siblings_o9(world: World)
     assert sorted(log[2:]) == [f"w{n} stopped" for n in range(3)]
 
 
-def test_what_is_set_aside_does_not_hold_up_a_drain(world: World) -> None:
+async def test_what_is_set_aside_does_not_hold_up_a_drain(system: ActorSystem) -> None:
     class Stashes(Actor):
         @override
         def on_receive(self, message: Any) -> Any:
             return stash()
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Stashes, "s")
-        ask = await later(ref.ask("x"))
-        began = now()
-        await system.shutdown()
-        with pytest.raises(ActorStopped):
-            await ask
-        return now() - began
-
-    assert world.run(body) < 1
+    ref = await system.spawn(Stashes, "s")
+    ask = await later(ref.ask("x"))
+    began = now()
+    await system.shutdown()
+    with pytest.raises(ActorStopped):
+        await ask
+    assert now() - began < 1
 
 
 def test_an_actor_that_is_left_behind_answers_the_ask_it_handles(world: World) -> None:
@@ -714,20 +696,17 @@ def test_an_actor_that_is_left_behind_answers_the_ask_it_handles(world: World) -
     assert "stubborn" in log
 
 
-def test_a_program_that_is_left_behind_answers_its_ask(world: World) -> None:
+async def test_a_program_that_is_left_behind_answers_its_ask(system: ActorSystem) -> None:
     class Masked(Actor):
         @override
         def on_receive(self, message: Any) -> Any:
             return free_sleep(1e6).uninterruptible()
 
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Masked, "m")
-        ask = await later(ref.ask("x"))
-        await system.shutdown(timeout=1)
-        with pytest.raises(ActorStopped, match="was being handled"):
-            await ask
-
-    world.run(body)
+    ref = await system.spawn(Masked, "m")
+    ask = await later(ref.ask("x"))
+    await system.shutdown(timeout=1)
+    with pytest.raises(ActorStopped, match="was being handled"):
+        await ask
 
 
 def test_names_are_free_again_once_stopped_w9(world: World) -> None:
@@ -774,21 +753,18 @@ def test_a_spawn_that_fails_leaks_nothing(world: World) -> None:
     assert log[0] == "child stopped"
 
 
-def test_after_it_tells_are_dead_letters_and_asks_fail_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        await system.shutdown()
-        await a.tell(Job("echo"))
-        a.tell_nowait(Job("echo"))
-        with pytest.raises(ActorStopped, match="the shutdown of /sim"):
-            await a.ask(Job("echo"))
-        with pytest.raises(ActorStopped, match="it cannot run programs"):
-            await system.run_free(free_sleep(1))
-        await a.stop("now")
-        await a.join()
-        return [letter.target for letter in system.dead_letters]
-
-    assert world.run(body) == ["/sim/a"] * 2
+async def test_after_it_tells_are_dead_letters_and_asks_fail_at_once(system: ActorSystem) -> None:
+    a = await system.spawn(Worker, "a")
+    await system.shutdown()
+    await a.tell(Job("echo"))
+    a.tell_nowait(Job("echo"))
+    with pytest.raises(ActorStopped, match="the shutdown of /sim"):
+        await a.ask(Job("echo"))
+    with pytest.raises(ActorStopped, match="it cannot run programs"):
+        await system.run_free(free_sleep(1))
+    await a.stop("now")
+    await a.join()
+    assert [letter.target for letter in system.dead_letters] == ["/sim/a"] * 2
 
 
 # ---------------------------------------------------------------- every interleaving

@@ -114,46 +114,42 @@ async def _items(ref: ActorRef[Any], message: Any) -> list[Any]:
 # ---------------------------------------------------------------- items
 
 
-def test_items_arrive_in_order_and_ask_answers_their_list(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        assert [item async for item in ref.ask_stream(Count(40))] == list(range(40))
-        assert [item async for item in ref.ask_stream(Count(5), credits=1)] == list(range(5))
-        assert [item async for item in ref.ask_stream(Count(0))] == []
-        assert await ref.ask(Count(3)) == [0, 1, 2]
-        listed = free_ask_stream(ref, Count(7)).bind(lambda replies: replies.to_list())
-        assert await system.run_free(listed) == list(range(7))
-
-    world.run(body)
+async def test_items_arrive_in_order_and_ask_answers_their_list(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    assert [item async for item in ref.ask_stream(Count(40))] == list(range(40))
+    assert [item async for item in ref.ask_stream(Count(5), credits=1)] == list(range(5))
+    assert [item async for item in ref.ask_stream(Count(0))] == []
+    assert await ref.ask(Count(3)) == [0, 1, 2]
+    listed = free_ask_stream(ref, Count(7)).bind(lambda replies: replies.to_list())
+    assert await system.run_free(listed) == list(range(7))
 
 
 @pytest.mark.parametrize("ahead", [1, 3])
-def test_the_handler_is_never_more_than_its_credits_ahead(world: World, ahead: int) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        taken = 0
-        async for _ in ref.ask_stream(Count(12), credits=ahead):
-            taken += 1
-            await asyncio.sleep(1)
-            # This one is taken; beyond it there are as many as there are credits.
-            assert actor.made <= taken + ahead
-        assert taken == 12
+async def test_the_handler_is_never_more_than_its_credits_ahead(
+    system: ActorSystem, ahead: int
+) -> None:
+    ref, actor = await counter(system)
+    taken = 0
+    async for _ in ref.ask_stream(Count(12), credits=ahead):
+        taken += 1
+        await asyncio.sleep(1)
+        # This one is taken; beyond it there are as many as there are credits.
+        assert actor.made <= taken + ahead
+    assert taken == 12
 
-        @program
-        def takes() -> Do[None, Any]:
-            replies = yield from free_ask_stream(ref, Count(9), credits=ahead)
-            before = actor.made
-            for n in range(9):
-                yield from replies.next()
-                yield from free_sleep(1)
-                assert actor.made - before <= n + 1 + ahead
+    @program
+    def takes() -> Do[None, Any]:
+        replies = yield from free_ask_stream(ref, Count(9), credits=ahead)
+        before = actor.made
+        for n in range(9):
+            yield from replies.next()
+            yield from free_sleep(1)
+            assert actor.made - before <= n + 1 + ahead
 
-        await system.run_free(takes())
-
-    world.run(body)
+    await system.run_free(takes())
 
 
-def test_a_handler_that_is_no_generator_replies_one_item(world: World) -> None:
+async def test_a_handler_that_is_no_generator_replies_one_item(system: ActorSystem) -> None:
     class Plain(Actor[Ping | Count]):
         @handler
         def ping(self, message: Ping) -> int:
@@ -163,15 +159,12 @@ def test_a_handler_that_is_no_generator_replies_one_item(world: World) -> None:
         async def count(self, message: Count) -> list[int]:
             return [1, 2]
 
-    async def body(system: ActorSystem) -> None:
-        ref: ActorRef[Any] = await system.spawn(Plain)
-        assert [item async for item in ref.ask_stream(Ping())] == [7]
-        assert await _items(ref, Count(2)) == [[1, 2]]
-
-    world.run(body)
+    ref: ActorRef[Any] = await system.spawn(Plain)
+    assert [item async for item in ref.ask_stream(Ping())] == [7]
+    assert await _items(ref, Count(2)) == [[1, 2]]
 
 
-def test_guards_choose_between_generators_and_others(world: World) -> None:
+async def test_guards_choose_between_generators_and_others(system: ActorSystem) -> None:
     class Mixed(Actor[Count]):
         @handler(when=lambda self, message: message.to > 2)
         async def many(self, message: Count) -> AsyncIterator[int]:
@@ -182,142 +175,121 @@ def test_guards_choose_between_generators_and_others(world: World) -> None:
         async def few(self, message: Count) -> list[int]:
             return [-message.to]
 
-    async def body(system: ActorSystem) -> None:
-        ref: ActorRef[Any] = await system.spawn(Mixed)
-        assert [item async for item in ref.ask_stream(Count(3))] == [0, 1, 2]
-        assert await _items(ref, Count(1)) == [[-1]]
-        assert await ref.ask(Count(4)) == [0, 1, 2, 3]
-
-    world.run(body)
+    ref: ActorRef[Any] = await system.spawn(Mixed)
+    assert [item async for item in ref.ask_stream(Count(3))] == [0, 1, 2]
+    assert await _items(ref, Count(1)) == [[-1]]
+    assert await ref.ask(Count(4)) == [0, 1, 2, 3]
 
 
 # ---------------------------------------------------------------- ends
 
 
-def test_what_the_handler_raises_comes_after_its_items(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        for error in (ValueError, Declared):
-            stream = ref.ask_stream(Count(20, error=error), credits=30)
-            assert [await anext(stream) for _ in range(20)] == list(range(20))
-            with pytest.raises(error, match="at the end"):
-                await anext(stream)
-            with pytest.raises(error):  # it has not become a stream that ended well
-                await anext(stream)
-
-    world.run(body)
+async def test_what_the_handler_raises_comes_after_its_items(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    for error in (ValueError, Declared):
+        stream = ref.ask_stream(Count(20, error=error), credits=30)
+        assert [await anext(stream) for _ in range(20)] == list(range(20))
+        with pytest.raises(error, match="at the end"):
+            await anext(stream)
+        with pytest.raises(error):  # it has not become a stream that ended well
+            await anext(stream)
 
 
-def test_a_program_fails_as_an_ask_does_after_the_items(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
+async def test_a_program_fails_as_an_ask_does_after_the_items(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
 
-        @program
-        def takes(error: type[Exception]) -> Do[Any, Any]:
-            replies = yield from free_ask_stream(ref, Count(2, error=error))
-            first = yield from replies.next()
-            second = yield from replies.next()
-            end = yield from replies.next().attempt()
-            again = yield from replies.next().attempt()
-            return first, second, end.failure(), again.failure()
+    @program
+    def takes(error: type[Exception]) -> Do[Any, Any]:
+        replies = yield from free_ask_stream(ref, Count(2, error=error))
+        first = yield from replies.next()
+        second = yield from replies.next()
+        end = yield from replies.next().attempt()
+        again = yield from replies.next().attempt()
+        return first, second, end.failure(), again.failure()
 
-        first, second, end, again = await system.run_free(takes(ValueError))
-        assert (first, second) == (Some(0), Some(1))
-        assert isinstance(end, HandlerFailed)
-        assert isinstance(end.cause, ValueError)
-        assert isinstance(again, HandlerFailed)
-        _, _, end, _ = await system.run_free(takes(Declared))
-        assert isinstance(end, Declared)
-
-    world.run(body)
+    first, second, end, again = await system.run_free(takes(ValueError))
+    assert (first, second) == (Some(0), Some(1))
+    assert isinstance(end, HandlerFailed)
+    assert isinstance(end.cause, ValueError)
+    assert isinstance(again, HandlerFailed)
+    _, _, end, _ = await system.run_free(takes(Declared))
+    assert isinstance(end, Declared)
 
 
 @pytest.mark.parametrize("way", ["break", "async with", "program"])
 @pytest.mark.parametrize("error", [ValueError, Declared])
-def test_a_failure_after_the_last_item_that_was_taken_is_told(
-    world: World, way: str, error: type[Exception]
+async def test_a_failure_after_the_last_item_that_was_taken_is_told(
+    system: ActorSystem, way: str, error: type[Exception]
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        told: list[Any] = []
-        outer: Any = system_of(system).world
-        outer.failed = lambda *failure: told.append(failure[-1])  # pyright: ignore[reportUnknownLambdaType]
-        ref, _ = await counter(system)
-        count = Count(2, error=error)
-        if way == "break":
-            async for _ in ref.ask_stream(count):
-                await asyncio.sleep(1)
-                break
-        elif way == "async with":
-            async with ref.ask_stream(count) as items:
-                assert [await anext(items), await anext(items)] == [0, 1]
-                await asyncio.sleep(1)
-        else:
+    told: list[Any] = []
+    outer: Any = system_of(system).world
+    outer.failed = lambda *failure: told.append(failure[-1])  # pyright: ignore[reportUnknownLambdaType]
+    ref, _ = await counter(system)
+    count = Count(2, error=error)
+    if way == "break":
+        async for _ in ref.ask_stream(count):
+            await asyncio.sleep(1)
+            break
+    elif way == "async with":
+        async with ref.ask_stream(count) as items:
+            assert [await anext(items), await anext(items)] == [0, 1]
+            await asyncio.sleep(1)
+    else:
 
-            @program
-            def takes() -> Do[None, Any]:
-                replies = yield from free_ask_stream(ref, count)
-                yield from replies.next()
-                yield from free_sleep(1)
+        @program
+        def takes() -> Do[None, Any]:
+            replies = yield from free_ask_stream(ref, count)
+            yield from replies.next()
+            yield from free_sleep(1)
 
-            await system.run_free(takes())
-        assert [type(each) for each in told] == ([] if error is Declared else [error])
-
-    world.run(body)
+        await system.run_free(takes())
+    assert [type(each) for each in told] == ([] if error is Declared else [error])
 
 
-def test_the_next_message_after_a_failure_finds_a_new_instance(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        with pytest.raises(ValueError, match="at the end"):
-            async for _ in ref.ask_stream(Count(2, error=ValueError)):
-                pass
-        assert await ref.ask(Ping()) == 0
-        assert actor.made == 2
-
-    world.run(body)
+async def test_the_next_message_after_a_failure_finds_a_new_instance(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    with pytest.raises(ValueError, match="at the end"):
+        async for _ in ref.ask_stream(Count(2, error=ValueError)):
+            pass
+    assert await ref.ask(Ping()) == 0
+    assert actor.made == 2
 
 
 @pytest.mark.parametrize("pause", [0, 1])
-def test_a_handler_killed_in_mid_stream_ends_it_with_actor_stopped(
-    world: World, pause: float
+async def test_a_handler_killed_in_mid_stream_ends_it_with_actor_stopped(
+    system: ActorSystem, pause: float
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        got: list[int] = []
+    ref, actor = await counter(system)
+    got: list[int] = []
 
-        async def takes() -> None:
-            async for item in ref.ask_stream(Count(99, pause), credits=2):
-                got.append(item)
-                if item == 3:
-                    await ref.stop("now")
-
-        with pytest.raises(ActorStopped):
-            await takes()
-        assert got == list(range(len(got)))
-        await ref.join()
-        assert actor.log[-1] == "end"
-        with pytest.raises(ActorStopped):
-            await anext(ref.ask_stream(Count(1)))
-        failed = await system.run_free(
-            free_ask_stream(ref, Count(1)).bind(lambda replies: replies.next()).attempt()
-        )
-        assert isinstance(failed.failure(), ActorStopped)
-
-    world.run(body)
-
-
-def test_a_graceful_stop_lets_the_stream_end_first(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        got: list[int] = []
-        async for item in ref.ask_stream(Count(9, 1), credits=2):
+    async def takes() -> None:
+        async for item in ref.ask_stream(Count(99, pause), credits=2):
             got.append(item)
-            if item == 1:
-                await ref.stop()
-        assert got == list(range(9))
-        await ref.join()
+            if item == 3:
+                await ref.stop("now")
 
-    world.run(body)
+    with pytest.raises(ActorStopped):
+        await takes()
+    assert got == list(range(len(got)))
+    await ref.join()
+    assert actor.log[-1] == "end"
+    with pytest.raises(ActorStopped):
+        await anext(ref.ask_stream(Count(1)))
+    failed = await system.run_free(
+        free_ask_stream(ref, Count(1)).bind(lambda replies: replies.next()).attempt()
+    )
+    assert isinstance(failed.failure(), ActorStopped)
+
+
+async def test_a_graceful_stop_lets_the_stream_end_first(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    got: list[int] = []
+    async for item in ref.ask_stream(Count(9, 1), credits=2):
+        got.append(item)
+        if item == 1:
+            await ref.stop()
+    assert got == list(range(9))
+    await ref.join()
 
 
 def test_a_crash_ends_the_stream() -> None:
@@ -334,13 +306,10 @@ def test_a_crash_ends_the_stream() -> None:
     assert explore(scenario, schedules=30).ok
 
 
-def test_nobody_and_an_address_alone_say_so(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        nobody: ActorRef[Count] = ActorRef.at("/nobody")
-        failed = await system.run_free(free_ask_stream(nobody, Count(1)).attempt())
-        assert "does not exist" in str(failed.failure())
-
-    world.run(body)
+async def test_nobody_and_an_address_alone_say_so(system: ActorSystem) -> None:
+    nobody: ActorRef[Count] = ActorRef.at("/nobody")
+    failed = await system.run_free(free_ask_stream(nobody, Count(1)).attempt())
+    assert "does not exist" in str(failed.failure())
 
 
 # ---------------------------------------------------------------- leaving early
@@ -356,97 +325,93 @@ async def _is_left(ref: ActorRef[Count | Ping], actor: Counter) -> None:
 
 @pytest.mark.parametrize("pause", [0, 1])
 @pytest.mark.parametrize("way", ["break", "aclose", "async with", "cancel", "garbage", "raise"])
-def test_leaving_early_stops_the_handler_at_once(world: World, way: str, pause: float) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        stream: Any = ref.ask_stream(Count(1000, pause), credits=3)
-        if way == "break":
+async def test_leaving_early_stops_the_handler_at_once(
+    system: ActorSystem, way: str, pause: float
+) -> None:
+    ref, actor = await counter(system)
+    stream: Any = ref.ask_stream(Count(1000, pause), credits=3)
+    if way == "break":
+        async for item in ref.ask_stream(Count(1000, pause), credits=3):
+            if item == 2:
+                break
+    elif way == "aclose":
+        assert await anext(stream) == 0
+        await stream.aclose()
+        await stream.aclose()
+        assert [item async for item in stream] == []
+    elif way == "async with":
+        async with stream as items:
+            assert await anext(items) == 0
+    elif way == "garbage":
+        assert await anext(stream) == 0
+        del stream
+        gc.collect()
+    elif way == "raise":
+
+        async def fails() -> None:
+            async for _ in ref.ask_stream(Count(1000, pause), credits=3):
+                raise KeyError("of the asker")
+
+        with pytest.raises(KeyError):
+            await fails()
+    else:
+
+        async def takes() -> None:
             async for item in ref.ask_stream(Count(1000, pause), credits=3):
                 if item == 2:
-                    break
-        elif way == "aclose":
-            assert await anext(stream) == 0
-            await stream.aclose()
-            await stream.aclose()
-            assert [item async for item in stream] == []
-        elif way == "async with":
-            async with stream as items:
-                assert await anext(items) == 0
-        elif way == "garbage":
-            assert await anext(stream) == 0
-            del stream
-            gc.collect()
-        elif way == "raise":
+                    await asyncio.Event().wait()
 
-            async def fails() -> None:
-                async for _ in ref.ask_stream(Count(1000, pause), credits=3):
-                    raise KeyError("of the asker")
-
-            with pytest.raises(KeyError):
-                await fails()
-        else:
-
-            async def takes() -> None:
-                async for item in ref.ask_stream(Count(1000, pause), credits=3):
-                    if item == 2:
-                        await asyncio.Event().wait()
-
-            task = asyncio.ensure_future(takes())
-            await asyncio.sleep(20)
-            task.cancel()
-            with pytest.raises(asyncio.CancelledError):
-                await task
-        await _is_left(ref, actor)
-
-    world.run(body)
+        task = asyncio.ensure_future(takes())
+        await asyncio.sleep(20)
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+    await _is_left(ref, actor)
 
 
 @pytest.mark.parametrize("pause", [0, 1])
 @pytest.mark.parametrize("way", ["end of scope", "end", "close", "interrupt", "timeout", "failure"])
-def test_a_program_that_leaves_early_stops_the_handler(
-    world: World, way: str, pause: float
+async def test_a_program_that_leaves_early_stops_the_handler(
+    system: ActorSystem, way: str, pause: float
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
+    ref, actor = await counter(system)
+
+    @program
+    def takes() -> Do[None, Any]:
+        replies = yield from free_ask_stream(ref, Count(1000, pause), credits=3)
+        assert (yield from replies.next()) == Some(0)
+        if way == "close":
+            yield from replies.close()
+            yield from replies.close()
+            assert (yield from replies.next()) == Nothing
+        elif way == "failure":
+            raise KeyError("a defect")
+        elif way in {"interrupt", "timeout"}:
+            yield from free_sleep(1000)
+
+    whole: Any = takes()
+    if way == "end of scope":
 
         @program
-        def takes() -> Do[None, Any]:
-            replies = yield from free_ask_stream(ref, Count(1000, pause), credits=3)
-            assert (yield from replies.next()) == Some(0)
-            if way == "close":
-                yield from replies.close()
-                yield from replies.close()
-                assert (yield from replies.next()) == Nothing
-            elif way == "failure":
-                raise KeyError("a defect")
-            elif way in {"interrupt", "timeout"}:
-                yield from free_sleep(1000)
+        def around() -> Do[int, Any]:
+            yield from scoped(takes())
+            return (yield from free_ask(ref, Ping()))
 
-        whole: Any = takes()
-        if way == "end of scope":
-
-            @program
-            def around() -> Do[int, Any]:
-                yield from scoped(takes())
-                return (yield from free_ask(ref, Ping()))
-
-            assert await system.run_free(around()) <= 20
-        elif way == "interrupt":
-            task = asyncio.ensure_future(system.run_free(whole))
-            await asyncio.sleep(20)
-            task.cancel()
-            with pytest.raises(asyncio.CancelledError):
-                await task
-        elif way == "timeout":
-            assert (await system.run_free(whole.timeout(9).attempt())).failure() is not None
-        elif way == "failure":
-            with pytest.raises(KeyError):
-                await system.run_free(whole)
-        else:
+        assert await system.run_free(around()) <= 20
+    elif way == "interrupt":
+        task = asyncio.ensure_future(system.run_free(whole))
+        await asyncio.sleep(20)
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+    elif way == "timeout":
+        assert (await system.run_free(whole.timeout(9).attempt())).failure() is not None
+    elif way == "failure":
+        with pytest.raises(KeyError):
             await system.run_free(whole)
-        await _is_left(ref, actor)
-
-    world.run(body)
+    else:
+        await system.run_free(whole)
+    await _is_left(ref, actor)
 
 
 async def _loop(ref: ActorRef[Any], message: Any, fails: bool) -> None:
@@ -485,97 +450,84 @@ class Taker(Actor[Count]):
 @pytest.mark.parametrize(
     "way", ["cancel", "gather", "timeout", "wait_for", "task group", "in a handler"]
 )
-def test_who_is_cancelled_leaves_although_the_error_is_kept(
-    world: World, way: str, takes: Any
+async def test_who_is_cancelled_leaves_although_the_error_is_kept(
+    system: ActorSystem, way: str, takes: Any
 ) -> None:
     """What is raised keeps all the frames between, and they what they have in variables."""
+    ref, actor = await counter(system)
+    message = Count(1000, pause=2)
+    kept: list[Any] = []
+    try:
+        if way == "timeout":
+            async with asyncio.timeout(9):
+                await takes(ref, message, False)
+        elif way == "wait_for":
+            await asyncio.wait_for(takes(ref, message, False), 9)
+        elif way == "task group":
 
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        message = Count(1000, pause=2)
-        kept: list[Any] = []
-        try:
-            if way == "timeout":
-                async with asyncio.timeout(9):
-                    await takes(ref, message, False)
-            elif way == "wait_for":
-                await asyncio.wait_for(takes(ref, message, False), 9)
-            elif way == "task group":
-
-                async def fails() -> None:
-                    await asyncio.sleep(9)
-                    raise KeyError("of the other")
-
-                async with asyncio.TaskGroup() as group:
-                    kept.append(group.create_task(takes(ref, message, False)))
-                    group.create_task(fails())
-            elif way == "in a handler":
-                other = await system.spawn(lambda: Taker(ref, takes), "taker")
-                await other.ask(message)
-            else:
-                task = asyncio.ensure_future(takes(ref, message, False))
+            async def fails() -> None:
                 await asyncio.sleep(9)
-                task.cancel()
-                kept.append(task)
-                kept.append(await asyncio.gather(task, return_exceptions=way == "gather"))
-        except BaseException as error:
-            kept.append(error)
-        assert kept
-        await _is_left(ref, actor)
+                raise KeyError("of the other")
 
-    world.run(body)
-
-
-def test_who_fails_in_the_loop_leaves_although_the_error_is_kept(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        task = asyncio.ensure_future(_loop(ref, Count(1000), fails=True))
-        await asyncio.wait({task})
-        kept = task.exception()
-        assert isinstance(kept, KeyError)
-        await _is_left(ref, actor)
-
-    world.run(body)
+            async with asyncio.TaskGroup() as group:
+                kept.append(group.create_task(takes(ref, message, False)))
+                group.create_task(fails())
+        elif way == "in a handler":
+            other = await system.spawn(lambda: Taker(ref, takes), "taker")
+            await other.ask(message)
+        else:
+            task = asyncio.ensure_future(takes(ref, message, False))
+            await asyncio.sleep(9)
+            task.cancel()
+            kept.append(task)
+            kept.append(await asyncio.gather(task, return_exceptions=way == "gather"))
+    except BaseException as error:
+        kept.append(error)
+    assert kept
+    await _is_left(ref, actor)
 
 
-def test_who_asks_for_an_item_after_a_cancellation_is_told(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        stream = ref.ask_stream(Count(9, pause=2))
-        assert await anext(stream) == 0
-        with pytest.raises(TimeoutError):
-            async with asyncio.timeout(1):
-                await anext(stream)
-        for _ in range(2):
-            with pytest.raises(AskCancelled, match="the consumer of the items was cancelled"):
-                await anext(stream)
-
-    world.run(body)
+async def test_who_fails_in_the_loop_leaves_although_the_error_is_kept(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    task = asyncio.ensure_future(_loop(ref, Count(1000), fails=True))
+    await asyncio.wait({task})
+    kept = task.exception()
+    assert isinstance(kept, KeyError)
+    await _is_left(ref, actor)
 
 
-def test_one_of_several_takers_may_be_cancelled(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        stream = ref.ask_stream(Count(6, pause=2), credits=1)
-        taken: list[int] = []
+async def test_who_asks_for_an_item_after_a_cancellation_is_told(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    stream = ref.ask_stream(Count(9, pause=2))
+    assert await anext(stream) == 0
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(1):
+            await anext(stream)
+    for _ in range(2):
+        with pytest.raises(AskCancelled, match="the consumer of the items was cancelled"):
+            await anext(stream)
 
-        async def takes() -> None:
-            async for item in stream:
-                await asyncio.sleep(0)
-                taken.append(item)
 
-        tasks = [asyncio.ensure_future(takes()) for _ in range(3)]
-        await asyncio.sleep(7)
-        tasks[0].cancel()
-        await asyncio.sleep(2)
-        tasks[1].cancel()
-        done = await asyncio.gather(*tasks, return_exceptions=True)
-        assert [type(each) for each in done[:2]] == [asyncio.CancelledError] * 2
-        assert done[2] is None
-        assert sorted(taken) == list(range(6))
-        assert actor.log[-1] == "end"
+async def test_one_of_several_takers_may_be_cancelled(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    stream = ref.ask_stream(Count(6, pause=2), credits=1)
+    taken: list[int] = []
 
-    world.run(body)
+    async def takes() -> None:
+        async for item in stream:
+            await asyncio.sleep(0)
+            taken.append(item)
+
+    tasks = [asyncio.ensure_future(takes()) for _ in range(3)]
+    await asyncio.sleep(7)
+    tasks[0].cancel()
+    await asyncio.sleep(2)
+    tasks[1].cancel()
+    done = await asyncio.gather(*tasks, return_exceptions=True)
+    assert [type(each) for each in done[:2]] == [asyncio.CancelledError] * 2
+    assert done[2] is None
+    assert sorted(taken) == list(range(6))
+    assert actor.log[-1] == "end"
 
 
 def test_whoever_took_an_item_that_was_there_may_take_more(world: World) -> None:
@@ -599,35 +551,31 @@ def test_whoever_took_an_item_that_was_there_may_take_more(world: World) -> None
     assert world.run(body) == ([2, 3], [0, 1, 2, 3, "end"])
 
 
-def test_left_before_the_handler_begins_it_never_does(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        busy = asyncio.ensure_future(ref.ask(Count(1, pause=50)))
-        await asyncio.sleep(1)
-        waits = asyncio.ensure_future(anext(ref.ask_stream(Count(1000))))
-        await asyncio.sleep(1)
-        waits.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await waits
-        assert await busy == [0]
-        assert await ref.ask(Ping()) == 1
-        assert actor.made == 1
-
-    world.run(body)
+async def test_left_before_the_handler_begins_it_never_does(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    busy = asyncio.ensure_future(ref.ask(Count(1, pause=50)))
+    await asyncio.sleep(1)
+    waits = asyncio.ensure_future(anext(ref.ask_stream(Count(1000))))
+    await asyncio.sleep(1)
+    waits.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await waits
+    assert await busy == [0]
+    assert await ref.ask(Ping()) == 1
+    assert actor.made == 1
 
 
-def test_an_unused_stream_sends_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        async with ref.ask_stream(Count(3)):
-            pass
-        assert await ref.ask(Ping()) == 0
-        assert actor.log == []
-
-    world.run(body)
+async def test_an_unused_stream_sends_nothing(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    async with ref.ask_stream(Count(3)):
+        pass
+    assert await ref.ask(Ping()) == 0
+    assert actor.log == []
 
 
-def test_a_cancellation_meant_for_a_handler_that_ended_hits_no_other(world: World) -> None:
+async def test_a_cancellation_meant_for_a_handler_that_ended_hits_no_other(
+    system: ActorSystem,
+) -> None:
     """The handler closes the stream to itself and ends: the next message is not cancelled."""
 
     class Closes(Actor[Count | Ping]):
@@ -644,19 +592,18 @@ def test_a_cancellation_meant_for_a_handler_that_ended_hits_no_other(world: Worl
             await asyncio.sleep(1)
             return 1
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Closes)
-        Closes.stream = ref.ask_stream(Count(1))
-        first = asyncio.ensure_future(anext(Closes.stream, None))
-        await asyncio.sleep(0)
-        pings = [ref.ask_nowait(Ping()) for _ in range(2)]
-        await first
-        assert [await each for each in pings] == [1, 1]
-
-    world.run(body)
+    ref = await system.spawn(Closes)
+    Closes.stream = ref.ask_stream(Count(1))
+    first = asyncio.ensure_future(anext(Closes.stream, None))
+    await asyncio.sleep(0)
+    pings = [ref.ask_nowait(Ping()) for _ in range(2)]
+    await first
+    assert [await each for each in pings] == [1, 1]
 
 
-def test_a_handler_that_swallows_its_cancellation_is_ended_at_its_next_item(world: World) -> None:
+async def test_a_handler_that_swallows_its_cancellation_is_ended_at_its_next_item(
+    system: ActorSystem,
+) -> None:
     class Stubborn(Actor[Count | Ping]):
         ended = 0
 
@@ -676,18 +623,15 @@ def test_a_handler_that_swallows_its_cancellation_is_ended_at_its_next_item(worl
         def ping(self, message: Ping) -> int:
             return Stubborn.ended
 
-    async def body(system: ActorSystem) -> None:
-        Stubborn.ended = 0
-        ref = await system.spawn(Stubborn)
-        async for item in ref.ask_stream(Count(1), credits=2):
-            if item == 2:
-                break
-        assert await ref.ask(Ping()) == 1
-
-    world.run(body)
+    Stubborn.ended = 0
+    ref = await system.spawn(Stubborn)
+    async for item in ref.ask_stream(Count(1), credits=2):
+        if item == 2:
+            break
+    assert await ref.ask(Ping()) == 1
 
 
-def test_cleanup_of_a_left_handler_may_wait(world: World) -> None:
+async def test_cleanup_of_a_left_handler_may_wait(system: ActorSystem) -> None:
     class Careful(Actor[Count | Ping]):
         cleaned = False
 
@@ -704,16 +648,13 @@ def test_cleanup_of_a_left_handler_may_wait(world: World) -> None:
         def ping(self, message: Ping) -> int:
             return int(self.cleaned)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Careful)
-        async for _ in ref.ask_stream(Count(1)):
-            break
-        assert await ref.ask(Ping()) == 1
-
-    world.run(body)
+    ref = await system.spawn(Careful)
+    async for _ in ref.ask_stream(Count(1)):
+        break
+    assert await ref.ask(Ping()) == 1
 
 
-def test_the_stop_of_its_asker_stops_the_handler(world: World) -> None:
+async def test_the_stop_of_its_asker_stops_the_handler(system: ActorSystem) -> None:
     class Asker(Actor[str]):
         def __init__(self, ref: ActorRef[Count | Ping]) -> None:
             self.ref = ref
@@ -723,16 +664,13 @@ def test_the_stop_of_its_asker_stops_the_handler(world: World) -> None:
             async for _ in self.ref.ask_stream(Count(10**6), credits=2):
                 await asyncio.sleep(1)
 
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        asker = await system.spawn(lambda: Asker(ref))
-        await asker.tell("go")
-        await asyncio.sleep(5)
-        await asker.stop("now")
-        await asker.join()
-        await _is_left(ref, actor)
-
-    world.run(body)
+    ref, actor = await counter(system)
+    asker = await system.spawn(lambda: Asker(ref))
+    await asker.tell("go")
+    await asyncio.sleep(5)
+    await asker.stop("now")
+    await asker.join()
+    await _is_left(ref, actor)
 
 
 def test_the_crash_of_its_asker_stops_the_handler() -> None:
@@ -773,47 +711,41 @@ def test_the_crash_of_its_asker_stops_the_handler() -> None:
 # ---------------------------------------------------------------- timeouts, tokens, options
 
 
-def test_a_timeout_is_for_each_item(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        assert [i async for i in ref.ask_stream(Count(5, 2), timeout=3)] == list(range(5))
-        stream = ref.ask_stream(Count(5, 4), timeout=3)
-        with pytest.raises(AskTimeout, match="3"):
-            await anext(stream)
-        with pytest.raises(AskTimeout):
-            await anext(stream)
-        await _is_left(ref, actor)
+async def test_a_timeout_is_for_each_item(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    assert [i async for i in ref.ask_stream(Count(5, 2), timeout=3)] == list(range(5))
+    stream = ref.ask_stream(Count(5, 4), timeout=3)
+    with pytest.raises(AskTimeout, match="3"):
+        await anext(stream)
+    with pytest.raises(AskTimeout):
+        await anext(stream)
+    await _is_left(ref, actor)
 
-        @program
-        def takes(pause: float) -> Do[Any, Any]:
-            replies = yield from free_ask_stream(ref, Count(5, pause), timeout=3)
-            return (yield from replies.to_list())
+    @program
+    def takes(pause: float) -> Do[Any, Any]:
+        replies = yield from free_ask_stream(ref, Count(5, pause), timeout=3)
+        return (yield from replies.to_list())
 
-        assert await system.run_free(takes(2)) == list(range(5))
-        failed = await system.run_free(takes(4).attempt())
-        assert isinstance(failed.failure(), AskTimeout)
-        await _is_left(ref, actor)
-
-    world.run(body)
+    assert await system.run_free(takes(2)) == list(range(5))
+    failed = await system.run_free(takes(4).attempt())
+    assert isinstance(failed.failure(), AskTimeout)
+    await _is_left(ref, actor)
 
 
-def test_the_systems_default_timeout_counts_for_streams(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        system_of(system).ask_timeout = 3
-        with pytest.raises(AskTimeout):
-            await anext(ref.ask_stream(Count(5, 4)))
-        failed = await system.run_free(
-            free_ask_stream(ref, Count(5, 4)).bind(lambda replies: replies.next()).attempt()
-        )
-        assert isinstance(failed.failure(), AskTimeout)
-        forever = ref.ask_stream(Count(5, 4), timeout=float("inf"))
-        assert [item async for item in forever] == list(range(5))
-
-    world.run(body)
+async def test_the_systems_default_timeout_counts_for_streams(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    system_of(system).ask_timeout = 3
+    with pytest.raises(AskTimeout):
+        await anext(ref.ask_stream(Count(5, 4)))
+    failed = await system.run_free(
+        free_ask_stream(ref, Count(5, 4)).bind(lambda replies: replies.next()).attempt()
+    )
+    assert isinstance(failed.failure(), AskTimeout)
+    forever = ref.ask_stream(Count(5, 4), timeout=float("inf"))
+    assert [item async for item in forever] == list(range(5))
 
 
-def test_whoever_asked_the_asker_limits_the_wait_for_items(world: World) -> None:
+async def test_whoever_asked_the_asker_limits_the_wait_for_items(system: ActorSystem) -> None:
     class Passes(Actor[Ping]):
         def __init__(self, ref: ActorRef[Count | Ping]) -> None:
             self.ref = ref
@@ -829,67 +761,60 @@ def test_whoever_asked_the_asker_limits_the_wait_for_items(world: World) -> None
                 await asyncio.sleep(1)
             return -1
 
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        made: list[Passes] = []
+    ref, actor = await counter(system)
+    made: list[Passes] = []
 
-        def make() -> Passes:
-            made.append(Passes(ref))
-            return made[-1]
+    def make() -> Passes:
+        made.append(Passes(ref))
+        return made[-1]
 
-        passes = await system.spawn(make)
-        with pytest.raises(AskTimeout):
-            await passes.ask(Ping(), timeout=5)
-        await asyncio.sleep(10)
-        assert made[0].ended == ["timeout"]
-        await _is_left(ref, actor)
-
-    world.run(body)
+    passes = await system.spawn(make)
+    with pytest.raises(AskTimeout):
+        await passes.ask(Ping(), timeout=5)
+    await asyncio.sleep(10)
+    assert made[0].ended == ["timeout"]
+    await _is_left(ref, actor)
 
 
 @pytest.mark.parametrize("begun", [True, False])
-def test_a_token_cancels_a_stream_at_once(world: World, begun: bool) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        token = CancellationToken()
-        if not begun:
-            await ref.tell(Count(1, pause=99))
-            await asyncio.sleep(0.1)  # it has begun
-        options = SendOptions(cancellation=token)
-        stream = ref.ask_stream(Count(1000, 1), credits=2, options=options)
-        waits = asyncio.ensure_future(anext(stream))
-        await asyncio.sleep(1.5)
-        token.cancel("enough")
-        loop = asyncio.get_running_loop()
-        then = loop.time()
-        if begun:
-            assert await waits == 0
-            with pytest.raises(AskCancelled):
-                await anext(stream)
-        else:
-            with pytest.raises(AskCancelled):
-                await waits
-        assert loop.time() - then < 1
-        made = actor.made
-        assert await ref.ask(Ping()) == made + (0 if begun else 1)
-
-    world.run(body)
-
-
-def test_a_token_that_is_cancelled_after_the_last_item_changes_nothing(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        token = CancellationToken()
-        stream = ref.ask_stream(Count(2), options=SendOptions(cancellation=token))
-        assert [item async for item in stream] == [0, 1]
-        token.cancel()
-        with pytest.raises(StopAsyncIteration):
+async def test_a_token_cancels_a_stream_at_once(system: ActorSystem, begun: bool) -> None:
+    ref, actor = await counter(system)
+    token = CancellationToken()
+    if not begun:
+        await ref.tell(Count(1, pause=99))
+        await asyncio.sleep(0.1)  # it has begun
+    options = SendOptions(cancellation=token)
+    stream = ref.ask_stream(Count(1000, 1), credits=2, options=options)
+    waits = asyncio.ensure_future(anext(stream))
+    await asyncio.sleep(1.5)
+    token.cancel("enough")
+    loop = asyncio.get_running_loop()
+    then = loop.time()
+    if begun:
+        assert await waits == 0
+        with pytest.raises(AskCancelled):
             await anext(stream)
+    else:
+        with pytest.raises(AskCancelled):
+            await waits
+    assert loop.time() - then < 1
+    made = actor.made
+    assert await ref.ask(Ping()) == made + (0 if begun else 1)
 
-    world.run(body)
+
+async def test_a_token_that_is_cancelled_after_the_last_item_changes_nothing(
+    system: ActorSystem,
+) -> None:
+    ref, _ = await counter(system)
+    token = CancellationToken()
+    stream = ref.ask_stream(Count(2), options=SendOptions(cancellation=token))
+    assert [item async for item in stream] == [0, 1]
+    token.cancel()
+    with pytest.raises(StopAsyncIteration):
+        await anext(stream)
 
 
-def test_a_token_lets_a_handler_clean_up_in_peace(world: World) -> None:
+async def test_a_token_lets_a_handler_clean_up_in_peace(system: ActorSystem) -> None:
     class Careful(Actor[Count | Ping]):
         cleaned = False
 
@@ -907,126 +832,104 @@ def test_a_token_lets_a_handler_clean_up_in_peace(world: World) -> None:
         def ping(self, message: Ping) -> int:
             return int(self.cleaned)
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(Careful)
-        token = CancellationToken()
-        stream = ref.ask_stream(Count(1), options=SendOptions(cancellation=token))
-        assert await anext(stream) == 1
-        token.cancel()
-        await stream.aclose()
-        assert await ref.ask(Ping()) == 1
-
-    world.run(body)
+    ref = await system.spawn(Careful)
+    token = CancellationToken()
+    stream = ref.ask_stream(Count(1), options=SendOptions(cancellation=token))
+    assert await anext(stream) == 1
+    token.cancel()
+    await stream.aclose()
+    assert await ref.ask(Ping()) == 1
 
 
-def test_a_full_mailbox_refuses_a_stream(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system, mailbox=MemoryMailbox(1, overflow="reject"))
-        busy = asyncio.ensure_future(ref.ask(Count(1, pause=9)))
-        await asyncio.sleep(1)
-        await ref.tell(Ping())
-        with pytest.raises(MailboxFull):
-            await anext(ref.ask_stream(Count(1)))
-        await busy
-
-    world.run(body)
+async def test_a_full_mailbox_refuses_a_stream(system: ActorSystem) -> None:
+    ref, _ = await counter(system, mailbox=MemoryMailbox(1, overflow="reject"))
+    busy = asyncio.ensure_future(ref.ask(Count(1, pause=9)))
+    await asyncio.sleep(1)
+    await ref.tell(Ping())
+    with pytest.raises(MailboxFull):
+        await anext(ref.ask_stream(Count(1)))
+    await busy
 
 
 # ---------------------------------------------------------------- several
 
 
-def test_a_reentrant_actor_streams_to_two_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system, reentrant=True)
-        left, right = ref.ask_stream(Count(5), credits=1), ref.ask_stream(Count(9), credits=1)
-        for number in range(5):
-            assert await anext(left) == number
-            assert await anext(right) == number
-        assert [item async for item in left] == []
-        await right.aclose()
-        assert await ref.ask(Ping()) <= 12
-        await asyncio.sleep(1)
-        assert actor.log.count("end") == 2
-
-    world.run(body)
+async def test_a_reentrant_actor_streams_to_two_at_once(system: ActorSystem) -> None:
+    ref, actor = await counter(system, reentrant=True)
+    left, right = ref.ask_stream(Count(5), credits=1), ref.ask_stream(Count(9), credits=1)
+    for number in range(5):
+        assert await anext(left) == number
+        assert await anext(right) == number
+    assert [item async for item in left] == []
+    await right.aclose()
+    assert await ref.ask(Ping()) <= 12
+    await asyncio.sleep(1)
+    assert actor.log.count("end") == 2
 
 
-def test_the_workers_of_a_pool_stream(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref: ActorRef[Any] = await system.spawn(pool(Counter, 2))
-        left, right = ref.ask_stream(Count(50), credits=1), ref.ask_stream(Count(3), credits=1)
-        assert await anext(left) == 0
-        assert [item async for item in right] == [0, 1, 2]
-        await left.aclose()
-        assert await ref.ask(Count(2)) == [0, 1]
-
-    world.run(body)
+async def test_the_workers_of_a_pool_stream(system: ActorSystem) -> None:
+    ref: ActorRef[Any] = await system.spawn(pool(Counter, 2))
+    left, right = ref.ask_stream(Count(50), credits=1), ref.ask_stream(Count(3), credits=1)
+    assert await anext(left) == 0
+    assert [item async for item in right] == [0, 1, 2]
+    await left.aclose()
+    assert await ref.ask(Count(2)) == [0, 1]
 
 
-def test_a_stream_may_be_passed_on_and_shared(world: World) -> None:
+async def test_a_stream_may_be_passed_on_and_shared(system: ActorSystem) -> None:
     """Every item goes to one of those who take them, and all of them see the end."""
+    ref, _ = await counter(system)
+    stream = ref.ask_stream(Count(9, 1), credits=2)
+    got: list[int] = []
 
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        stream = ref.ask_stream(Count(9, 1), credits=2)
-        got: list[int] = []
+    async def takes() -> None:
+        got.extend([item async for item in stream])
 
-        async def takes() -> None:
-            got.extend([item async for item in stream])
+    await asyncio.gather(takes(), takes(), takes())
+    assert sorted(got) == list(range(9))
+    failing = ref.ask_stream(Count(2, 1, ValueError))
 
-        await asyncio.gather(takes(), takes(), takes())
-        assert sorted(got) == list(range(9))
-        failing = ref.ask_stream(Count(2, 1, ValueError))
+    async def fails() -> None:
+        async for _ in failing:
+            pass
 
-        async def fails() -> None:
-            async for _ in failing:
-                pass
-
-        ends = await asyncio.gather(fails(), fails(), return_exceptions=True)
-        assert [type(end) for end in ends] == [ValueError, ValueError]
-        slow = ref.ask_stream(Count(2, 100))
-        waits = [asyncio.ensure_future(anext(slow, None)) for _ in range(2)]
-        await asyncio.sleep(1)
-        await slow.aclose()
-        assert await asyncio.gather(*waits) == [None, None]
-
-    world.run(body)
+    ends = await asyncio.gather(fails(), fails(), return_exceptions=True)
+    assert [type(end) for end in ends] == [ValueError, ValueError]
+    slow = ref.ask_stream(Count(2, 100))
+    waits = [asyncio.ensure_future(anext(slow, None)) for _ in range(2)]
+    await asyncio.sleep(1)
+    await slow.aclose()
+    assert await asyncio.gather(*waits) == [None, None]
 
 
-def test_branches_of_a_program_share_a_stream(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
+async def test_branches_of_a_program_share_a_stream(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
 
-        @program
-        def takes() -> Do[Any, Any]:
-            replies = yield from free_ask_stream(ref, Count(8, 1), credits=1)
-            taking = yield from gather([replies.to_list() for _ in range(3)])
-            got = [item for items in taking for item in items]
-            return sorted(got)
+    @program
+    def takes() -> Do[Any, Any]:
+        replies = yield from free_ask_stream(ref, Count(8, 1), credits=1)
+        taking = yield from gather([replies.to_list() for _ in range(3)])
+        got = [item for items in taking for item in items]
+        return sorted(got)
 
-        assert await system.run_free(takes()) == list(range(8))
-
-    world.run(body)
+    assert await system.run_free(takes()) == list(range(8))
 
 
-def test_a_stream_under_race_and_timeout(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        taking = free_ask_stream(ref, Count(99, 1)).bind(lambda replies: replies.to_list())
-        assert await system.run_free(race(taking, free_sleep(5).map(lambda _: "slept"))) == "slept"
-        await _is_left(ref, actor)
+async def test_a_stream_under_race_and_timeout(system: ActorSystem) -> None:
+    ref, actor = await counter(system)
+    taking = free_ask_stream(ref, Count(99, 1)).bind(lambda replies: replies.to_list())
+    assert await system.run_free(race(taking, free_sleep(5).map(lambda _: "slept"))) == "slept"
+    await _is_left(ref, actor)
 
-        @program
-        def goes_on() -> Do[Any, Any]:
-            replies = yield from free_ask_stream(ref, Count(3, 5))
-            late = yield from replies.next().timeout(1).attempt()
-            return late.failure(), (yield from replies.to_list())
+    @program
+    def goes_on() -> Do[Any, Any]:
+        replies = yield from free_ask_stream(ref, Count(3, 5))
+        late = yield from replies.next().timeout(1).attempt()
+        return late.failure(), (yield from replies.to_list())
 
-        late, items = await system.run_free(goes_on())
-        assert late is not None
-        assert items == [0, 1, 2]
-
-    world.run(body)
+    late, items = await system.run_free(goes_on())
+    assert late is not None
+    assert items == [0, 1, 2]
 
 
 def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
@@ -1093,20 +996,17 @@ class FreeSumming(Actor[Sum]):
 
 
 @pytest.mark.parametrize("kind", [Summing, FreeSumming])
-def test_handlers_take_streams(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        summing = await system.spawn(lambda: kind(ref))
-        assert await asyncio.gather(*(summing.ask(Sum(n)) for n in range(6))) == [
-            0,
-            0,
-            1,
-            3,
-            6,
-            10,
-        ]
-
-    world.run(body)
+async def test_handlers_take_streams(system: ActorSystem, kind: Any) -> None:
+    ref, _ = await counter(system)
+    summing = await system.spawn(lambda: kind(ref))
+    assert await asyncio.gather(*(summing.ask(Sum(n)) for n in range(6))) == [
+        0,
+        0,
+        1,
+        3,
+        6,
+        10,
+    ]
 
 
 @dataclass(frozen=True)
@@ -1132,19 +1032,16 @@ class AsksBack(Actor[Count | To]):
 
 
 @pytest.mark.parametrize("kind", [Summing, FreeSumming])
-def test_a_circle_through_a_stream_is_a_deadlock(world: World, kind: Any) -> None:
-    async def body(system: ActorSystem) -> None:
-        back = await system.spawn(AsksBack, "back")
-        summing: ActorRef[Any] = await system.spawn(lambda: kind(back), "sum")
-        await back.ask(To(summing))
-        with pytest.raises((Deadlock, HandlerFailed)) as caught:
-            await summing.ask(Sum(1))
-        found: Any = caught.value
-        while isinstance(found, HandlerFailed):
-            found = found.cause
-        assert isinstance(found, Deadlock)
-
-    world.run(body)
+async def test_a_circle_through_a_stream_is_a_deadlock(system: ActorSystem, kind: Any) -> None:
+    back = await system.spawn(AsksBack, "back")
+    summing: ActorRef[Any] = await system.spawn(lambda: kind(back), "sum")
+    await back.ask(To(summing))
+    with pytest.raises((Deadlock, HandlerFailed)) as caught:
+        await summing.ask(Sum(1))
+    found: Any = caught.value
+    while isinstance(found, HandlerFailed):
+        found = found.cause
+    assert isinstance(found, Deadlock)
 
 
 class Interrupts(Actor[Sum]):
@@ -1176,21 +1073,18 @@ class FreeInterrupts(Actor[Sum]):
 
 
 @pytest.mark.parametrize("kind", [Interrupts, FreeInterrupts])
-def test_asking_the_actor_that_waits_for_its_items_to_be_taken_is_a_deadlock(
-    world: World, kind: Any
+async def test_asking_the_actor_that_waits_for_its_items_to_be_taken_is_a_deadlock(
+    system: ActorSystem, kind: Any
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        asks: ActorRef[Any] = await system.spawn(lambda: kind(ref), "asks")
-        with pytest.raises((Deadlock, HandlerFailed)) as caught:
-            await asks.ask(Sum(9))
-        found: Any = caught.value
-        while isinstance(found, HandlerFailed):
-            found = found.cause
-        assert isinstance(found, Deadlock)
-        assert "the request for the next item" in str(found)
-
-    world.run(body)
+    ref, _ = await counter(system)
+    asks: ActorRef[Any] = await system.spawn(lambda: kind(ref), "asks")
+    with pytest.raises((Deadlock, HandlerFailed)) as caught:
+        await asks.ask(Sum(9))
+    found: Any = caught.value
+    while isinstance(found, HandlerFailed):
+        found = found.cause
+    assert isinstance(found, Deadlock)
+    assert "the request for the next item" in str(found)
 
 
 @program
@@ -1202,72 +1096,63 @@ def _asks_in_between(ref: ActorRef[Any], message: Any) -> Do[Any, Any]:
 
 @pytest.mark.parametrize("pause", [0, 1])
 @pytest.mark.parametrize("how", ["task", "program"])
-def test_a_task_or_program_that_asks_in_between_is_told_of_the_deadlock(
-    world: World, how: str, pause: float
+async def test_a_task_or_program_that_asks_in_between_is_told_of_the_deadlock(
+    system: ActorSystem, how: str, pause: float
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, actor = await counter(system)
-        message = Count(9, pause=pause)
+    ref, actor = await counter(system)
+    message = Count(9, pause=pause)
 
-        async def takes() -> None:
-            async for _ in ref.ask_stream(message, credits=1):
-                await ref.ask(Ping())
+    async def takes() -> None:
+        async for _ in ref.ask_stream(message, credits=1):
+            await ref.ask(Ping())
 
-        with pytest.raises(Deadlock) as caught:
-            await (takes() if how == "task" else system.run_free(_asks_in_between(ref, message)))
-        assert "(the request for the next item)" in str(caught.value)
-        # The actor asked has done nothing wrong: it is the same instance.
-        assert await ref.ask(Ping()) == actor.made > 0
-        assert "Deadlock" not in actor.log
-
-    world.run(body)
+    with pytest.raises(Deadlock) as caught:
+        await (takes() if how == "task" else system.run_free(_asks_in_between(ref, message)))
+    assert "(the request for the next item)" in str(caught.value)
+    # The actor asked has done nothing wrong: it is the same instance.
+    assert await ref.ask(Ping()) == actor.made > 0
+    assert "Deadlock" not in actor.log
 
 
-def test_a_deadlock_of_a_task_is_found_through_other_actors(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
+async def test_a_deadlock_of_a_task_is_found_through_other_actors(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
 
-        class Between(Actor[Ping]):
-            @handler
-            async def ping(self, message: Ping) -> int:
-                return await ref.ask(message)
+    class Between(Actor[Ping]):
+        @handler
+        async def ping(self, message: Ping) -> int:
+            return await ref.ask(message)
 
-        between = await system.spawn(Between, "between")
+    between = await system.spawn(Between, "between")
 
-        async def takes() -> None:
-            async for _ in ref.ask_stream(Count(9, pause=1), credits=1):
-                await between.ask(Ping())
+    async def takes() -> None:
+        async for _ in ref.ask_stream(Count(9, pause=1), credits=1):
+            await between.ask(Ping())
 
-        with pytest.raises(Deadlock, match="a task waits for /sim/between"):
-            await takes()
-
-    world.run(body)
+    with pytest.raises(Deadlock, match="a task waits for /sim/between"):
+        await takes()
 
 
-def test_what_may_end_by_itself_is_no_deadlock(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        stream = ref.ask_stream(Count(4, pause=1), credits=1)
-        assert await anext(stream) == 0
-        await asyncio.sleep(5)
-        with pytest.raises(AskTimeout):
-            await ref.ask(Ping(), timeout=1)
+async def test_what_may_end_by_itself_is_no_deadlock(system: ActorSystem) -> None:
+    ref, _ = await counter(system)
+    stream = ref.ask_stream(Count(4, pause=1), credits=1)
+    assert await anext(stream) == 0
+    await asyncio.sleep(5)
+    with pytest.raises(AskTimeout):
+        await ref.ask(Ping(), timeout=1)
 
-        async def rest() -> list[int]:
-            return [item async for item in stream]
+    async def rest() -> list[int]:
+        return [item async for item in stream]
 
-        another = asyncio.ensure_future(rest())
-        await asyncio.sleep(0)
-        assert await ref.ask(Ping()) == 4
-        assert await another == [1, 2, 3]
-        # Another task than the one that takes.
-        pings: list[asyncio.Future[int]] = []
-        async for _ in ref.ask_stream(Count(3), credits=1):
-            pings.append(asyncio.ensure_future(ref.ask(Ping())))
-            await asyncio.sleep(1)
-        assert [await ping for ping in pings] == [7, 7, 7]
-
-    world.run(body)
+    another = asyncio.ensure_future(rest())
+    await asyncio.sleep(0)
+    assert await ref.ask(Ping()) == 4
+    assert await another == [1, 2, 3]
+    # Another task than the one that takes.
+    pings: list[asyncio.Future[int]] = []
+    async for _ in ref.ask_stream(Count(3), credits=1):
+        pings.append(asyncio.ensure_future(ref.ask(Ping())))
+        await asyncio.sleep(1)
+    assert [await ping for ping in pings] == [7, 7, 7]
 
 
 async def _drained_by_another(ref: ActorRef[Any], pause: float) -> list[int]:
@@ -1296,21 +1181,20 @@ class Shares(Actor[Sum]):
 
 @pytest.mark.parametrize("pause", [0, 1])
 @pytest.mark.parametrize("who", ["task", "actor"])
-def test_a_task_that_was_just_made_to_take_items_is_no_deadlock(
-    world: World, who: str, pause: int
+async def test_a_task_that_was_just_made_to_take_items_is_no_deadlock(
+    system: ActorSystem, who: str, pause: int
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        ref, _ = await counter(system)
-        if who == "task":
-            assert await _drained_by_another(ref, pause) == [0, 1, 2, 3]
-        else:
-            shares = await system.spawn(lambda: Shares(ref), "shares")
-            assert await shares.ask(Sum(pause)) == 6
-
-    world.run(body)
+    ref, _ = await counter(system)
+    if who == "task":
+        assert await _drained_by_another(ref, pause) == [0, 1, 2, 3]
+    else:
+        shares = await system.spawn(lambda: Shares(ref), "shares")
+        assert await shares.ask(Sum(pause)) == 6
 
 
-def test_a_self_stream_is_a_deadlock_unless_the_actor_is_reentrant(world: World) -> None:
+async def test_a_self_stream_is_a_deadlock_unless_the_actor_is_reentrant(
+    system: ActorSystem,
+) -> None:
     class Selfish(Actor[Sum | Count]):
         @handler
         async def sum(self, message: Sum) -> int:
@@ -1322,20 +1206,17 @@ def test_a_self_stream_is_a_deadlock_unless_the_actor_is_reentrant(world: World)
             for number in range(message.to):
                 yield number
 
-    async def body(system: ActorSystem) -> None:
-        serial: ActorRef[Any] = await system.spawn(Selfish)
-        with pytest.raises(Deadlock):
-            await serial.ask(Sum(4))
-        overlapping: ActorRef[Any] = await system.spawn(Selfish, reentrant=True)
-        assert await overlapping.ask(Sum(4)) == 6
-
-    world.run(body)
+    serial: ActorRef[Any] = await system.spawn(Selfish)
+    with pytest.raises(Deadlock):
+        await serial.ask(Sum(4))
+    overlapping: ActorRef[Any] = await system.spawn(Selfish, reentrant=True)
+    assert await overlapping.ask(Sum(4)) == 6
 
 
 # ---------------------------------------------------------------- middleware
 
 
-def test_middleware_stands_around_the_whole_stream(world: World) -> None:
+async def test_middleware_stands_around_the_whole_stream(system: ActorSystem) -> None:
     log: list[str] = []
 
     class Around(Middleware):
@@ -1351,16 +1232,13 @@ def test_middleware_stands_around_the_whole_stream(world: World) -> None:
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             return "instead"
 
-    async def body(system: ActorSystem) -> None:
-        log.clear()
-        ref, _ = await counter(system, middlewares=[Around()])
-        assert [item async for item in ref.ask_stream(Count(3))] == [0, 1, 2]
-        assert log == ["before", "after"]
-        found, _ = await counter(system, middlewares=[Instead()])
-        other: ActorRef[Any] = found
-        assert await _items(other, Count(3)) == ["instead"]
-
-    world.run(body)
+    log.clear()
+    ref, _ = await counter(system, middlewares=[Around()])
+    assert [item async for item in ref.ask_stream(Count(3))] == [0, 1, 2]
+    assert log == ["before", "after"]
+    found, _ = await counter(system, middlewares=[Instead()])
+    other: ActorRef[Any] = found
+    assert await _items(other, Count(3)) == ["instead"]
 
 
 # ---------------------------------------------------------------- as values
@@ -1501,22 +1379,19 @@ def test_break_stops_the_child_at_once(world: World) -> None:
     assert as_parent(world, what) == ([], 1)
 
 
-def test_the_stop_of_the_parent_ends_the_child_of_its_stream(world: World) -> None:
+async def test_the_stop_of_the_parent_ends_the_child_of_its_stream(system: ActorSystem) -> None:
     async def what(self: Parent) -> Any:
         async for _ in self.context.stream(Child, Count(10**6, 100)):
             pass
 
-    async def body(system: ActorSystem) -> None:
-        Child.ended = 0
-        parent = await system.spawn(Parent, "parent")
-        await parent.tell(Run(what))
-        await asyncio.sleep(5)
-        await parent.stop("now")
-        await parent.join()
-        assert Child.ended <= 1  # in a simulation the message may come too late
-        assert [path for path in system_of(system).cells if path.startswith("/parent")] == []
-
-    world.run(body)
+    Child.ended = 0
+    parent = await system.spawn(Parent, "parent")
+    await parent.tell(Run(what))
+    await asyncio.sleep(5)
+    await parent.stop("now")
+    await parent.join()
+    assert Child.ended <= 1  # in a simulation the message may come too late
+    assert [path for path in system_of(system).cells if path.startswith("/parent")] == []
 
 
 def test_a_cancelled_task_of_the_parent_has_waited_for_the_child(world: World) -> None:
@@ -1568,32 +1443,28 @@ class Slow(Actor[str]):
             self.ended = True
 
 
-def test_a_reader_whose_time_is_up_goes_on_after_the_end_of_the_handler(world: World) -> None:
+async def test_a_reader_whose_time_is_up_goes_on_after_the_end_of_the_handler(
+    system: ActorSystem,
+) -> None:
     slow = Slow()
 
-    async def body(system: ActorSystem) -> None:
-        ref = await system.spawn(lambda: slow)
-        with pytest.raises(AskTimeout):
-            await anext(ref.ask_stream("late", timeout=1))
-        assert slow.ended
-
-    world.run(body)
+    ref = await system.spawn(lambda: slow)
+    with pytest.raises(AskTimeout):
+        await anext(ref.ask_stream("late", timeout=1))
+    assert slow.ended
 
 
-def test_readers_that_gave_up_are_forgotten_while_nothing_comes(world: World) -> None:
-    async def body(system: ActorSystem) -> int:
-        ref = await system.spawn(Slow)
-        stream = ref.ask_stream("late")
-        first = asyncio.ensure_future(anext(stream))
-        for _ in range(60):
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(anext(stream), 0.1)
-        gc.collect()
-        waiting = sum(type(each) is asyncio.Future for each in gc.get_objects())
-        assert await first == "late"
-        return waiting
-
-    assert world.run(body) < 40
+async def test_readers_that_gave_up_are_forgotten_while_nothing_comes(system: ActorSystem) -> None:
+    ref = await system.spawn(Slow)
+    stream = ref.ask_stream("late")
+    first = asyncio.ensure_future(anext(stream))
+    for _ in range(60):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(anext(stream), 0.1)
+    gc.collect()
+    waiting = sum(type(each) is asyncio.Future for each in gc.get_objects())
+    assert await first == "late"
+    assert waiting < 40
 
 
 def test_a_lost_item_is_a_lost_reply() -> None:

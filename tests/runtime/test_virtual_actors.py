@@ -94,36 +94,32 @@ class Other(Session):
 # ------------------------------------------------------------ activation
 
 
-def test_the_first_message_starts_the_actor_and_idleness_stops_it(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        assert await registry.ask(Session, "s1", "hello") == ["hello"]
-        assert await registry.ask(Session, "s1", "again") == ["hello", "again"]
-        await registry.tell(Session, "s2", "hi")
-        assert await registry.ask(Session, "s2", "there") == ["hi", "there"]
-        assert registry.is_active(Session, "s1")
-        await asyncio.sleep(20)
-        assert not registry.is_active(Session, "s1")
-        assert await registry.ask(Session, "s1", "back") == ["hello", "again", "back"]
-        assert log == ["s1 starts", "s2 starts", "s1 stopped", "s2 stopped", "s1 starts"]
+async def test_the_first_message_starts_the_actor_and_idleness_stops_it(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system)
+    assert await registry.ask(Session, "s1", "hello") == ["hello"]
+    assert await registry.ask(Session, "s1", "again") == ["hello", "again"]
+    await registry.tell(Session, "s2", "hi")
+    assert await registry.ask(Session, "s2", "there") == ["hi", "there"]
+    assert registry.is_active(Session, "s1")
+    await asyncio.sleep(20)
+    assert not registry.is_active(Session, "s1")
+    assert await registry.ask(Session, "s1", "back") == ["hello", "again", "back"]
+    assert log == ["s1 starts", "s2 starts", "s1 stopped", "s2 stopped", "s1 starts"]
 
-    world.run(body)
 
-
-def test_concurrent_first_messages_build_exactly_one_instance(world: World) -> None:
+async def test_concurrent_first_messages_build_exactly_one_instance(system: ActorSystem) -> None:
     # O18: an async builder and three first messages built three instances there.
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        asks = (registry.ask(Session, "a", number) for number in range(100))
-        replies = await asyncio.gather(*asks)
-        assert sorted(len(reply) for reply in replies) == list(range(1, 101))
-        assert log == ["a starts"]
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    asks = (registry.ask(Session, "a", number) for number in range(100))
+    replies = await asyncio.gather(*asks)
+    assert sorted(len(reply) for reply in replies) == list(range(1, 101))
+    assert log == ["a starts"]
 
 
-def test_a_failing_on_started_fails_all_who_wait_and_the_next_message_tries_again(
-    world: World,
+async def test_a_failing_on_started_fails_all_who_wait_and_the_next_message_tries_again(
+    system: ActorSystem,
 ) -> None:
     class Fragile(Actor[str]):
         broken = True
@@ -139,28 +135,25 @@ def test_a_failing_on_started_fails_all_who_wait_and_the_next_message_tries_agai
         def on_receive(self, message: str) -> str:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        Fragile.broken = True
-        store = MemoryRegistryStore()
-        registry = VirtualActorRegistry(system, store)
-        asks = (registry.ask(Fragile, "f", str(number)) for number in range(3))
-        await registry.tell(Fragile, "f", "lost")
-        errors = await asyncio.gather(*asks, return_exceptions=True)
-        assert [type(error) for error in errors] == [ConnectionError] * 3
-        assert log == ["try"]
-        assert [letter.message for letter in system.dead_letters] == ["lost"]
-        assert "failed to start" in system.dead_letters[0].reason
-        await asyncio.sleep(1)
-        assert not registry.active_ids
-        assert await store.list_all() == []
-        Fragile.broken = False
-        assert await registry.ask(Fragile, "f", "now") == "now"
-        log.clear()
-
-    world.run(body)
+    Fragile.broken = True
+    store = MemoryRegistryStore()
+    registry = VirtualActorRegistry(system, store)
+    asks = (registry.ask(Fragile, "f", str(number)) for number in range(3))
+    await registry.tell(Fragile, "f", "lost")
+    errors = await asyncio.gather(*asks, return_exceptions=True)
+    assert [type(error) for error in errors] == [ConnectionError] * 3
+    assert log == ["try"]
+    assert [letter.message for letter in system.dead_letters] == ["lost"]
+    assert "failed to start" in system.dead_letters[0].reason
+    await asyncio.sleep(1)
+    assert not registry.active_ids
+    assert await store.list_all() == []
+    Fragile.broken = False
+    assert await registry.ask(Fragile, "f", "now") == "now"
+    log.clear()
 
 
-def test_a_failing_constructor_is_raised_and_leaves_nothing(world: World) -> None:
+async def test_a_failing_constructor_is_raised_and_leaves_nothing(system: ActorSystem) -> None:
     class Broken(Actor[str]):
         def __init__(self) -> None:
             raise LookupError
@@ -168,18 +161,17 @@ def test_a_failing_constructor_is_raised_and_leaves_nothing(world: World) -> Non
         @override
         def on_receive(self, message: str) -> None: ...
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for _ in range(2):
-            with pytest.raises(LookupError):
-                await registry.ask(Broken, "b", "x")
-        assert not registry.active_ids
-        assert not system_of(system).cells
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    for _ in range(2):
+        with pytest.raises(LookupError):
+            await registry.ask(Broken, "b", "x")
+    assert not registry.active_ids
+    assert not system_of(system).cells
 
 
-def test_a_constructor_that_fails_at_the_boundary_fails_the_mail_that_waits(world: World) -> None:
+async def test_a_constructor_that_fails_at_the_boundary_fails_the_mail_that_waits(
+    system: ActorSystem,
+) -> None:
     class Once(Actor[str]):
         made = 0
 
@@ -196,21 +188,20 @@ def test_a_constructor_that_fails_at_the_boundary_fails_the_mail_that_waits(worl
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
-    async def body(system: ActorSystem) -> None:
-        Once.made = 0
-        registry = VirtualActorRegistry(system)
-        await registry.tell(Once, "o", "x")
-        stopping = asyncio.create_task(registry.deactivate(Once, "o"))
-        await asyncio.sleep(1.5)
-        with pytest.raises(LookupError):
-            await registry.ask(Once, "o", "y")
-        await stopping
-        assert not registry.active_ids
-
-    world.run(body)
+    Once.made = 0
+    registry = VirtualActorRegistry(system)
+    await registry.tell(Once, "o", "x")
+    stopping = asyncio.create_task(registry.deactivate(Once, "o"))
+    await asyncio.sleep(1.5)
+    with pytest.raises(LookupError):
+        await registry.ask(Once, "o", "y")
+    await stopping
+    assert not registry.active_ids
 
 
-def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program(world: World) -> None:
+async def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program(
+    system: ActorSystem,
+) -> None:
     @dataclass(frozen=True)
     class Say(Message[str]):
         text: str
@@ -229,42 +220,36 @@ def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program(world
 
     registries: list[VirtualActorRegistry] = []
 
-    async def body(system: ActorSystem) -> None:
-        registries[:] = [registry] = [VirtualActorRegistry(system)]
-        front = await system.spawn(Front)
-        assert await front.ask("x") == "xx"
+    registries[:] = [registry] = [VirtualActorRegistry(system)]
+    front = await system.spawn(Front)
+    assert await front.ask("x") == "xx"
 
-        @program
-        def both() -> Do[str, Any]:
-            yield from registry.free_tell(Echo, "free", Say("told"))
-            reply = yield from registry.free_ask(Echo, "free", Say("asked"))
-            return reply
+    @program
+    def both() -> Do[str, Any]:
+        yield from registry.free_tell(Echo, "free", Say("told"))
+        reply = yield from registry.free_ask(Echo, "free", Say("asked"))
+        return reply
 
-        assert await system.run_free(both()) == "asked"
-        asked = registry.free_ask(Session, "s", object())
-        assert len(await system.run_free(asked.timeout(10))) == 1
-
-    world.run(body)
+    assert await system.run_free(both()) == "asked"
+    asked = registry.free_ask(Session, "s", object())
+    assert len(await system.run_free(asked.timeout(10))) == 1
 
 
-def test_a_program_gets_what_the_handler_raised_as_a_failure(world: World) -> None:
+async def test_a_program_gets_what_the_handler_raised_as_a_failure(system: ActorSystem) -> None:
     class Breaks(Actor[str]):
         @override
         def on_receive(self, message: str) -> Never:
             raise LookupError(message)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        failed = await system.run_free(registry.free_ask(Breaks, "b", "x").exit())
-        assert isinstance(failed, FailedWith)
-        assert type(failed.error) is HandlerFailed
-        with pytest.raises(LookupError):
-            await registry.ask(Breaks, "b", "x")
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    failed = await system.run_free(registry.free_ask(Breaks, "b", "x").exit())
+    assert isinstance(failed, FailedWith)
+    assert type(failed.error) is HandlerFailed
+    with pytest.raises(LookupError):
+        await registry.ask(Breaks, "b", "x")
 
 
-def test_a_program_takes_the_items_of_a_virtual_actor_one_by_one(world: World) -> None:
+async def test_a_program_takes_the_items_of_a_virtual_actor_one_by_one(system: ActorSystem) -> None:
     @dataclass(frozen=True)
     class Count(Message[list[int], ValueError]):
         to: int
@@ -283,31 +268,30 @@ def test_a_program_takes_the_items_of_a_virtual_actor_one_by_one(world: World) -
                 msg = "too far"
                 raise ValueError(msg)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system, idle_seconds=1)
+    registry = VirtualActorRegistry(system, idle_seconds=1)
 
-        @program
-        def first_of_many() -> Do[Any, Any]:
-            replies = yield from registry.free_ask_stream(Counter, "c", Count(1000), credits=1)
-            return (yield from replies.next())
+    @program
+    def first_of_many() -> Do[Any, Any]:
+        replies = yield from registry.free_ask_stream(Counter, "c", Count(1000), credits=1)
+        return (yield from replies.next())
 
-        listed = registry.free_ask_stream(Counter, "c", Count(3)).bind(lambda each: each.to_list())
-        assert not registry.active_count
-        assert await system.run_free(listed) == [0, 1, 2]
-        assert await system.run_free(first_of_many()) == Some(0)
-        await asyncio.sleep(0.001)  # it is asked to stop, and does
-        assert log == ["begins", "ends"] * 2
-        failing = registry.free_ask_stream(Counter, "c", Count(4)).bind(lambda r: r.to_list())
-        with pytest.raises(ValueError, match="too far"):
-            await system.run_free(failing)
-        # A program is a value: run again after the actor has left, it starts the next.
-        await registry.deactivate(Counter, "c")
-        assert await system.run_free(listed) == [0, 1, 2]
-
-    world.run(body)
+    listed = registry.free_ask_stream(Counter, "c", Count(3)).bind(lambda each: each.to_list())
+    assert not registry.active_count
+    assert await system.run_free(listed) == [0, 1, 2]
+    assert await system.run_free(first_of_many()) == Some(0)
+    await asyncio.sleep(0.001)  # it is asked to stop, and does
+    assert log == ["begins", "ends"] * 2
+    failing = registry.free_ask_stream(Counter, "c", Count(4)).bind(lambda r: r.to_list())
+    with pytest.raises(ValueError, match="too far"):
+        await system.run_free(failing)
+    # A program is a value: run again after the actor has left, it starts the next.
+    await registry.deactivate(Counter, "c")
+    assert await system.run_free(listed) == [0, 1, 2]
 
 
-def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(world: World) -> None:
+async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
+    system: ActorSystem,
+) -> None:
     class Broken(Actor[str]):
         def __init__(self) -> None:
             raise LookupError("no")
@@ -323,72 +307,60 @@ def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(world: Wo
         @override
         def on_receive(self, message: str) -> None: ...
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for kind in (Broken, NotStarting):
-            asked = registry.free_ask(kind, "b", "x")
-            streamed = registry.free_ask_stream(kind, "b", "x").bind(lambda each: each.to_list())
-            for each in (asked, streamed):
-                failed = await system.run_free(each.exit())
-                assert isinstance(failed, FailedWith)
-                assert type(failed.error) is HandlerFailed
-                assert isinstance(failed.error.cause, LookupError)
-                assert failed.error.target == f"/sim{VirtualId.of(kind, 'b').path}"
-        with pytest.raises(LookupError, match="no"):
-            await system.run_free(registry.free_tell(Broken, "b", "x"))
-        await registry.deactivate_all()
-        assert not registry.active_count
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    for kind in (Broken, NotStarting):
+        asked = registry.free_ask(kind, "b", "x")
+        streamed = registry.free_ask_stream(kind, "b", "x").bind(lambda each: each.to_list())
+        for each in (asked, streamed):
+            failed = await system.run_free(each.exit())
+            assert isinstance(failed, FailedWith)
+            assert type(failed.error) is HandlerFailed
+            assert isinstance(failed.error.cause, LookupError)
+            assert failed.error.target == f"/sim{VirtualId.of(kind, 'b').path}"
+    with pytest.raises(LookupError, match="no"):
+        await system.run_free(registry.free_tell(Broken, "b", "x"))
+    await registry.deactivate_all()
+    assert not registry.active_count
 
 
-def test_a_program_of_another_systems_registry_is_refused(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(ActorSystem("elsewhere"))
-        with pytest.raises(RuntimeError, match=r"free_ask: /virtual/.*'elsewhere'.*'sim'"):
-            await system.run_free(registry.free_ask(Session, "s", 1))
-        assert not registry.active_count
-
-    world.run(body)
+async def test_a_program_of_another_systems_registry_is_refused(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(ActorSystem("elsewhere"))
+    with pytest.raises(RuntimeError, match=r"free_ask: /virtual/.*'elsewhere'.*'sim'"):
+        await system.run_free(registry.free_ask(Session, "s", 1))
+    assert not registry.active_count
 
 
 # ------------------------------------------------------------ names
 
 
-def test_two_classes_may_use_the_same_id(world: World) -> None:
+async def test_two_classes_may_use_the_same_id(system: ActorSystem) -> None:
     # W19: the second class deleted the first one's actor, which outlived the shutdown.
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        await registry.tell(Session, "same", 1)
-        await registry.tell(Other, "same", 2)
-        assert await registry.ask(Session, "same", 3) == [1, 3]
-        assert await registry.ask(Other, "same", 4) == [2, 4]
-        await registry.deactivate(Session, "same")
-        assert registry.active_ids == [VirtualId.of(Other, "same")]
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    await registry.tell(Session, "same", 1)
+    await registry.tell(Other, "same", 2)
+    assert await registry.ask(Session, "same", 3) == [1, 3]
+    assert await registry.ask(Other, "same", 4) == [2, 4]
+    await registry.deactivate(Session, "same")
+    assert registry.active_ids == [VirtualId.of(Other, "same")]
 
 
 @pytest.mark.parametrize("id_", ["s1", "a b", "x#1", ".", "ü", "a/b", "100%", "%2F", "a%2Fb/c"])
-def test_an_id_is_any_text(world: World, id_: str) -> None:
+async def test_an_id_is_any_text(system: ActorSystem, id_: str) -> None:
     class Named(Actor[str]):
         @override
         def on_receive(self, message: str) -> tuple[str, str]:
             ref = self.context.self_ref
             return ref.name, ref.path
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        name, path = await registry.ask(Named, id_, "who?")
-        assert VirtualId.at(path) == VirtualId.of(Named, id_)
-        assert name == id_.replace("%", "%25").replace("/", "%2F")
-        assert VirtualId.from_key(VirtualId.of(Named, id_).key) == registry.active_ids[0]
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    name, path = await registry.ask(Named, id_, "who?")
+    assert VirtualId.at(path) == VirtualId.of(Named, id_)
+    assert name == id_.replace("%", "%25").replace("/", "%2F")
+    assert VirtualId.from_key(VirtualId.of(Named, id_).key) == registry.active_ids[0]
 
 
-def test_another_class_of_the_same_name_is_refused_while_the_first_is_active(
-    world: World,
+async def test_another_class_of_the_same_name_is_refused_while_the_first_is_active(
+    system: ActorSystem,
 ) -> None:
     def make() -> type[Actor[Any]]:
         class Twin(Actor[Any]):
@@ -398,36 +370,32 @@ def test_another_class_of_the_same_name_is_refused_while_the_first_is_active(
 
         return Twin
 
-    async def body(system: ActorSystem) -> None:
-        one, two = make(), make()
-        registry = VirtualActorRegistry(system)
-        await registry.ask(one, "x", 1)
-        with pytest.raises(TypeError, match="another class of the same name"):
-            await registry.ask(two, "x", 1)
-        await registry.deactivate(two, "x")
-        assert await registry.ask(two, "x", 1) == 1
-
-    world.run(body)
+    one, two = make(), make()
+    registry = VirtualActorRegistry(system)
+    await registry.ask(one, "x", 1)
+    with pytest.raises(TypeError, match="another class of the same name"):
+        await registry.ask(two, "x", 1)
+    await registry.deactivate(two, "x")
+    assert await registry.ask(two, "x", 1) == 1
 
 
 # ------------------------------------------------------------ the boundary
 
 
-def test_what_comes_while_the_actor_stops_waits_for_the_next_instance(world: World) -> None:
+async def test_what_comes_while_the_actor_stops_waits_for_the_next_instance(
+    system: ActorSystem,
+) -> None:
     # W19: the next instance started while this one still saved, and lost the update.
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        await registry.ask(Session, "s", 1)
-        stopping = asyncio.create_task(registry.deactivate(Session, "s"))
-        await asyncio.sleep(0.5)  # in its on_stopped
-        await registry.tell(Session, "s", 2)
-        assert await registry.ask(Session, "s", 3) == [1, 2, 3]
-        await stopping
-        assert log == ["s starts", "s stopped", "s starts"]
-        assert registry.active_count == 1
-        assert not system.dead_letters
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    await registry.ask(Session, "s", 1)
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0.5)  # in its on_stopped
+    await registry.tell(Session, "s", 2)
+    assert await registry.ask(Session, "s", 3) == [1, 2, 3]
+    await stopping
+    assert log == ["s starts", "s stopped", "s starts"]
+    assert registry.active_count == 1
+    assert not system.dead_letters
 
 
 def test_what_an_instance_has_stashed_is_handled_by_the_next_one(world: World) -> None:
@@ -480,21 +448,20 @@ def test_an_ask_for_which_an_idle_actor_has_no_time_goes_to_the_next_instance() 
     asyncio.run(main())
 
 
-def test_the_next_instance_is_run_as_the_latest_message_says(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        await registry.ask(Session, "s", 1)
-        stopping = asyncio.create_task(registry.deactivate(Session, "s"))
-        await asyncio.sleep(0.5)  # in its on_stopped
-        await registry.tell(Session, "s", 2, mailbox=MemoryMailbox(1, "reject"))
-        await stopping
-        with pytest.raises(MailboxFull):
-            await registry.tell(Session, "s", 3)
-
-    world.run(body)
+async def test_the_next_instance_is_run_as_the_latest_message_says(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(system)
+    await registry.ask(Session, "s", 1)
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0.5)  # in its on_stopped
+    await registry.tell(Session, "s", 2, mailbox=MemoryMailbox(1, "reject"))
+    await stopping
+    with pytest.raises(MailboxFull):
+        await registry.tell(Session, "s", 3)
 
 
-def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(world: World) -> None:
+async def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(
+    system: ActorSystem,
+) -> None:
     class OneTime(Actor[int]):
         @override
         def stop_policy(self) -> StopPolicy:
@@ -505,17 +472,14 @@ def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(world: Wo
             await asyncio.sleep(1)
             return message, id(self)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        replies = await asyncio.gather(*(registry.ask(OneTime, "x", n) for n in range(4)))
-        assert [number for number, _ in replies] == [0, 1, 2, 3]
-        await asyncio.sleep(1)
-        assert not registry.active_count
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    replies = await asyncio.gather(*(registry.ask(OneTime, "x", n) for n in range(4)))
+    assert [number for number, _ in replies] == [0, 1, 2, 3]
+    await asyncio.sleep(1)
+    assert not registry.active_count
 
 
-def test_no_ask_fails_at_the_idle_boundary(world: World) -> None:
+async def test_no_ask_fails_at_the_idle_boundary(system: ActorSystem) -> None:
     # W19: 145 of 2000 asks failed there.
     class Brief(Actor[int]):
         @override
@@ -531,67 +495,60 @@ def test_no_ask_fails_at_the_idle_boundary(world: World) -> None:
             log.append("stopped")
             await asyncio.sleep(0.001)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for number in range(100):
-            assert await registry.ask(Brief, "b", number) == number
-            await asyncio.sleep((0.999, 1, 1.0005, 1.001, 1.5)[number % 5])
-        assert len(log) > 30
-        log.clear()
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    for number in range(100):
+        assert await registry.ask(Brief, "b", number) == number
+        await asyncio.sleep((0.999, 1, 1.0005, 1.001, 1.5)[number % 5])
+    assert len(log) > 30
+    log.clear()
 
 
-def test_an_ask_that_waits_at_the_boundary_keeps_its_timeout_and_its_token(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        await registry.ask(Session, "s", 1)
-        stopping = asyncio.create_task(registry.deactivate(Session, "s"))
-        await asyncio.sleep(0.5)
-        token = CancellationToken()
-        options = SendOptions(cancellation=token)
-        asked = asyncio.create_task(registry.ask(Session, "s", 2, options=options))
-        with pytest.raises(AskTimeout):
-            await registry.ask(Session, "s", 3, timeout=0.2)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await asked
-        assert await registry.ask(Session, "s", 4) == [1, 4]
-        await stopping
-
-    world.run(body)
-
-
-def test_a_bounded_mailbox_loses_nothing_at_the_boundary(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        tight = MemoryMailbox(2)
-
-        async def send(number: int) -> None:
-            await registry.tell(Session, "s", number, mailbox=tight)
-
-        sends = [asyncio.create_task(send(number)) for number in range(8)]
-        await asyncio.sleep(1.005)  # it has begun
-        stopping = asyncio.create_task(registry.deactivate(Session, "s"))
-        await asyncio.sleep(0)
-        ref = system_of(system).at(VirtualId.of(Session, "s").path)
-        await ref.stop("current")
-        await asyncio.gather(*sends, stopping)
-        await registry.deactivate_all()
-        assert sorted(database["s"]) == list(range(8))
-        assert not system.dead_letters
-        tight = MemoryMailbox(1, "reject")
-        for number in range(2):
-            await send(number)
-            await asyncio.sleep(1.005)
-        await send(2)
-        with pytest.raises(MailboxFull):
-            await send(3)
-
-    world.run(body)
+async def test_an_ask_that_waits_at_the_boundary_keeps_its_timeout_and_its_token(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system)
+    await registry.ask(Session, "s", 1)
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0.5)
+    token = CancellationToken()
+    options = SendOptions(cancellation=token)
+    asked = asyncio.create_task(registry.ask(Session, "s", 2, options=options))
+    with pytest.raises(AskTimeout):
+        await registry.ask(Session, "s", 3, timeout=0.2)
+    token.cancel()
+    with pytest.raises(AskCancelled):
+        await asked
+    assert await registry.ask(Session, "s", 4) == [1, 4]
+    await stopping
 
 
-def test_an_ask_cycle_across_the_boundary_is_reported(world: World) -> None:
+async def test_a_bounded_mailbox_loses_nothing_at_the_boundary(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(system)
+    tight = MemoryMailbox(2)
+
+    async def send(number: int) -> None:
+        await registry.tell(Session, "s", number, mailbox=tight)
+
+    sends = [asyncio.create_task(send(number)) for number in range(8)]
+    await asyncio.sleep(1.005)  # it has begun
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0)
+    ref = system_of(system).at(VirtualId.of(Session, "s").path)
+    await ref.stop("current")
+    await asyncio.gather(*sends, stopping)
+    await registry.deactivate_all()
+    assert sorted(database["s"]) == list(range(8))
+    assert not system.dead_letters
+    tight = MemoryMailbox(1, "reject")
+    for number in range(2):
+        await send(number)
+        await asyncio.sleep(1.005)
+    await send(2)
+    with pytest.raises(MailboxFull):
+        await send(3)
+
+
+async def test_an_ask_cycle_across_the_boundary_is_reported(system: ActorSystem) -> None:
     class Asks(Actor[str]):
         @override
         async def on_receive(self, message: str) -> Any:
@@ -610,20 +567,18 @@ def test_an_ask_cycle_across_the_boundary_is_reported(world: World) -> None:
 
     registries: list[VirtualActorRegistry] = []
 
-    async def body(system: ActorSystem) -> None:
-        registries[:] = [registry] = [VirtualActorRegistry(system)]
-        await registry.ask(Back, "b", "first")
-        stopping = asyncio.create_task(registry.deactivate(Back, "b"))
-        await asyncio.sleep(0.5)
-        with pytest.raises(Deadlock, match="Asks/a waits for"):
-            await registry.ask(Asks, "a", "round")
-        await stopping
-
-    world.run(body)
+    registries[:] = [registry] = [VirtualActorRegistry(system)]
+    await registry.ask(Back, "b", "first")
+    stopping = asyncio.create_task(registry.deactivate(Back, "b"))
+    await asyncio.sleep(0.5)
+    with pytest.raises(Deadlock, match="Asks/a waits for"):
+        await registry.ask(Asks, "a", "round")
+    await stopping
 
 
-def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for_ever(
+async def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for_ever(
     world: World,
+    system: ActorSystem,
 ) -> None:
     class Shy(Actor[str]):
         made = 0
@@ -637,22 +592,19 @@ def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for_ever(
         def on_receive(self, message: str) -> str:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        Shy.made = 0
-        registry = VirtualActorRegistry(system)
-        outcome: Any
-        (outcome,) = await asyncio.gather(registry.ask(Shy, "s", "x"), return_exceptions=True)
-        if world.name.startswith("simulated") and outcome == "x":
-            return  # there, the message may come before the stop
-        assert isinstance(outcome, ActorStopped)
-        assert "100 times in a row" in str(outcome)
-        assert Shy.made == 101
-        assert not registry.active_count
-
-    world.run(body)
+    Shy.made = 0
+    registry = VirtualActorRegistry(system)
+    outcome: Any
+    (outcome,) = await asyncio.gather(registry.ask(Shy, "s", "x"), return_exceptions=True)
+    if world.name.startswith("simulated") and outcome == "x":
+        return  # there, the message may come before the stop
+    assert isinstance(outcome, ActorStopped)
+    assert "100 times in a row" in str(outcome)
+    assert Shy.made == 101
+    assert not registry.active_count
 
 
-def test_a_stream_of_replies_waits_at_the_boundary_too(world: World) -> None:
+async def test_a_stream_of_replies_waits_at_the_boundary_too(system: ActorSystem) -> None:
     @dataclass(frozen=True)
     class Count(Message[list[int]]):
         upto: int
@@ -668,92 +620,81 @@ def test_a_stream_of_replies_waits_at_the_boundary_too(world: World) -> None:
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for timeout in (None, math.inf):
-            items = registry.ask_stream(Counter, "c", Count(3), timeout=timeout)
-            assert [n async for n in items] == [0, 1, 2]
-        stopping = asyncio.create_task(registry.deactivate(Counter, "c"))
-        await asyncio.sleep(0.5)
-        items = registry.ask_stream(Counter, "c", Count(3), timeout=5, credits=1)
+    registry = VirtualActorRegistry(system)
+    for timeout in (None, math.inf):
+        items = registry.ask_stream(Counter, "c", Count(3), timeout=timeout)
         assert [n async for n in items] == [0, 1, 2]
-        await stopping
-        assert await registry.ask(Counter, "c", Count(2)) == [0, 1]
+    stopping = asyncio.create_task(registry.deactivate(Counter, "c"))
+    await asyncio.sleep(0.5)
+    items = registry.ask_stream(Counter, "c", Count(3), timeout=5, credits=1)
+    assert [n async for n in items] == [0, 1, 2]
+    await stopping
+    assert await registry.ask(Counter, "c", Count(2)) == [0, 1]
 
-    world.run(body)
 
-
-def test_a_ref_names_one_instance(world: World) -> None:
+async def test_a_ref_names_one_instance(system: ActorSystem) -> None:
     class Given(Actor[str]):
         @override
         def on_receive(self, message: str) -> Any:
             return self.context.self_ref
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        ref = await registry.ask(Given, "g", "ref")
-        await registry.deactivate(Given, "g")
-        with pytest.raises(ActorStopped):
-            await ref.ask("x")
-        assert await registry.ask(Given, "g", "ref") != ref
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    ref = await registry.ask(Given, "g", "ref")
+    await registry.deactivate(Given, "g")
+    with pytest.raises(ActorStopped):
+        await ref.ask("x")
+    assert await registry.ask(Given, "g", "ref") != ref
 
 
 # ------------------------------------------------------------ deactivation
 
 
-def test_deactivate_handles_what_came_before_and_waits_for_on_stopped(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for number in range(3):
-            await registry.tell(Session, "s", number)
-        await registry.deactivate(Session, "s")
-        assert database == {"s": [0, 1, 2]}
-        assert not registry.is_active(Session, "s")
-        await registry.deactivate(Session, "s")
-        assert log == ["s starts", "s stopped"]
-
-    world.run(body)
-
-
-def test_deactivate_all_and_shutdown_run_on_stopped_of_each(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        store = MemoryRegistryStore()
-        registry = VirtualActorRegistry(system, store)
-        for number in range(5):
-            await registry.tell(Session, f"s{number}", number)
-        await registry.deactivate_all()
-        assert len(database) == 5
-        database.clear()
-        for number in range(3):
-            await registry.ask(Session, f"s{number}", number)
-        await system.shutdown()
-        assert len(database) == 3
-        assert not registry.active_ids
-        assert await registry.known_ids() == []
-        with pytest.raises(ActorStopped, match="/sim has been shut down"):
-            await registry.ask(Session, "s", 1)
-
-    world.run(body)
+async def test_deactivate_handles_what_came_before_and_waits_for_on_stopped(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system)
+    for number in range(3):
+        await registry.tell(Session, "s", number)
+    await registry.deactivate(Session, "s")
+    assert database == {"s": [0, 1, 2]}
+    assert not registry.is_active(Session, "s")
+    await registry.deactivate(Session, "s")
+    assert log == ["s starts", "s stopped"]
 
 
-def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
+async def test_deactivate_all_and_shutdown_run_on_stopped_of_each(system: ActorSystem) -> None:
+    store = MemoryRegistryStore()
+    registry = VirtualActorRegistry(system, store)
+    for number in range(5):
+        await registry.tell(Session, f"s{number}", number)
+    await registry.deactivate_all()
+    assert len(database) == 5
+    database.clear()
+    for number in range(3):
+        await registry.ask(Session, f"s{number}", number)
+    await system.shutdown()
+    assert len(database) == 3
+    assert not registry.active_ids
+    assert await registry.known_ids() == []
+    with pytest.raises(ActorStopped, match="/sim has been shut down"):
         await registry.ask(Session, "s", 1)
-        stopping = asyncio.create_task(registry.deactivate(Session, "s"))
-        await asyncio.sleep(0.5)
-        asked = asyncio.create_task(registry.ask(Session, "s", 2))
-        await registry.tell(Session, "s", 3)
-        await asyncio.sleep(0)
-        await system.shutdown()
-        with pytest.raises(ActorStopped):
-            await asked
-        await stopping
-        assert [letter.message for letter in system.dead_letters] == [3]
 
-    world.run(body)
+
+async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system)
+    await registry.ask(Session, "s", 1)
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0.5)
+    asked = asyncio.create_task(registry.ask(Session, "s", 2))
+    await registry.tell(Session, "s", 3)
+    await asyncio.sleep(0)
+    await system.shutdown()
+    with pytest.raises(ActorStopped):
+        await asked
+    await stopping
+    assert [letter.message for letter in system.dead_letters] == [3]
 
 
 class Overlapping(Actor[Any], reentrant=True):
@@ -768,60 +709,57 @@ class Overlapping(Actor[Any], reentrant=True):
 
 
 @pytest.mark.parametrize("mode", ["graceful", "current"])
-def test_a_handler_may_ask_its_own_id_while_the_actor_stops(world: World, mode: StopManner) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
+async def test_a_handler_may_ask_its_own_id_while_the_actor_stops(
+    system: ActorSystem, mode: StopManner
+) -> None:
+    registry = VirtualActorRegistry(system)
 
-        async def ask() -> Any:
-            return await registry.ask(Overlapping, "o", "who")
+    async def ask() -> Any:
+        return await registry.ask(Overlapping, "o", "who")
 
-        async def ask_thrice() -> Any:
-            return [await ask(), *await asyncio.gather(ask(), ask())]
+    async def ask_thrice() -> Any:
+        return [await ask(), *await asyncio.gather(ask(), ask())]
 
-        first = await ask()
-        asked = asyncio.create_task(registry.ask(Overlapping, "o", ask_thrice))
-        await asyncio.sleep(0.5)
-        await first.context.self_ref.stop(mode)
-        await asyncio.sleep(0.1)
-        other = asyncio.create_task(ask())
-        await asyncio.wait_for(registry.deactivate(Overlapping, "o"), 5)
-        assert await asked == [first] * 3
-        assert await other is not first
-
-    world.run(body)
+    first = await ask()
+    asked = asyncio.create_task(registry.ask(Overlapping, "o", ask_thrice))
+    await asyncio.sleep(0.5)
+    await first.context.self_ref.stop(mode)
+    await asyncio.sleep(0.1)
+    other = asyncio.create_task(ask())
+    await asyncio.wait_for(registry.deactivate(Overlapping, "o"), 5)
+    assert await asked == [first] * 3
+    assert await other is not first
 
 
 @pytest.mark.parametrize("earlier", [False, True])
-def test_an_actor_that_stops_may_ask_one_that_asks_it(world: World, earlier: bool) -> None:
+async def test_an_actor_that_stops_may_ask_one_that_asks_it(
+    system: ActorSystem, earlier: bool
+) -> None:
     """The other one asks before or after the handler needs it; nothing tells that it does."""
+    registry = VirtualActorRegistry(system)
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
+    class Between(Actor[str]):
+        @override
+        async def on_receive(self, message: str) -> Any:
+            return await registry.ask(Overlapping, "o", message)
 
-        class Between(Actor[str]):
-            @override
-            async def on_receive(self, message: str) -> Any:
-                return await registry.ask(Overlapping, "o", message)
+    between = await system.spawn(Between)
 
-        between = await system.spawn(Between)
+    async def ask_between() -> Any:
+        return await asyncio.gather(between.ask("who"))
 
-        async def ask_between() -> Any:
-            return await asyncio.gather(between.ask("who"))
-
-        first = await registry.ask(Overlapping, "o", "who")
-        asked = asyncio.create_task(registry.ask(Overlapping, "o", ask_between))
-        await asyncio.sleep(0.5)
-        stopping = asyncio.create_task(registry.deactivate(Overlapping, "o"))
-        await asyncio.sleep(0.1)
-        if earlier:
-            await between.tell("who")
-        await asyncio.wait_for(stopping, 30)
-        assert await asked == [first]
-
-    world.run(body)
+    first = await registry.ask(Overlapping, "o", "who")
+    asked = asyncio.create_task(registry.ask(Overlapping, "o", ask_between))
+    await asyncio.sleep(0.5)
+    stopping = asyncio.create_task(registry.deactivate(Overlapping, "o"))
+    await asyncio.sleep(0.1)
+    if earlier:
+        await between.tell("who")
+    await asyncio.wait_for(stopping, 30)
+    assert await asked == [first]
 
 
-def test_an_actor_that_would_wait_for_its_own_end_is_told_so(world: World) -> None:
+async def test_an_actor_that_would_wait_for_its_own_end_is_told_so(system: ActorSystem) -> None:
     class Ends(Actor[str]):
         @override
         async def on_receive(self, message: str) -> None:
@@ -832,37 +770,31 @@ def test_an_actor_that_would_wait_for_its_own_end_is_told_so(world: World) -> No
 
     registries: list[VirtualActorRegistry] = []
 
-    async def body(system: ActorSystem) -> None:
-        registries[:] = [registry] = [VirtualActorRegistry(system)]
-        for message in ("all", "one"):
-            with pytest.raises(Deadlock, match="itself"):
-                await registry.ask(Ends, "e", message)
-
-    world.run(body)
+    registries[:] = [registry] = [VirtualActorRegistry(system)]
+    for message in ("all", "one"):
+        with pytest.raises(Deadlock, match="itself"):
+            await registry.ask(Ends, "e", message)
 
 
-def test_whoever_wants_to_know_is_told_of_each_end(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        told: list[VirtualId] = []
+async def test_whoever_wants_to_know_is_told_of_each_end(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(system)
+    told: list[VirtualId] = []
 
-        def broken(_name: VirtualId) -> None:
-            raise LookupError
+    def broken(_name: VirtualId) -> None:
+        raise LookupError
 
-        registry.on_deactivate(broken)
-        take_back = registry.on_deactivate(told.append)
-        await registry.ask(Session, "s", 1)
-        await registry.deactivate_all()
-        take_back()
-        take_back()
-        await registry.ask(Session, "s", 1)
-        await registry.deactivate_all()
-        assert told == [VirtualId.of(Session, "s")]
-
-    world.run(body)
+    registry.on_deactivate(broken)
+    take_back = registry.on_deactivate(told.append)
+    await registry.ask(Session, "s", 1)
+    await registry.deactivate_all()
+    take_back()
+    take_back()
+    await registry.ask(Session, "s", 1)
+    await registry.deactivate_all()
+    assert told == [VirtualId.of(Session, "s")]
 
 
-def test_memory_returns_when_the_actors_have_stopped(world: World) -> None:
+async def test_memory_returns_when_the_actors_have_stopped(system: ActorSystem) -> None:
     class Small(Actor[int]):
         @override
         def stop_policy(self) -> StopPolicy:
@@ -872,49 +804,43 @@ def test_memory_returns_when_the_actors_have_stopped(world: World) -> None:
         def on_receive(self, message: int) -> int:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        for number in range(100):
-            await registry.tell(Small, f"id-{number}", number)
-        await asyncio.sleep(30)
-        inside: Any = vars(registry)["_activations"]
-        held: dict[str, Any] = {name: getattr(inside, name) for name in ("active", "callbacks")}
-        held |= vars(system_of(system))
-        kinds = (dict, list, set)
-        names = [name for name in held if isinstance(held[name], kinds)]
-        sizes = {name: len(held[name]) for name in names}
-        for pooled in ("table", "pool", "spare"):
-            del sizes[pooled]
-        assert {name: size for name, size in sizes.items() if size > 64} == {}
-        assert sizes["active"] == sizes["callbacks"] == sizes["cells"] == 0
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    for number in range(100):
+        await registry.tell(Small, f"id-{number}", number)
+    await asyncio.sleep(30)
+    inside: Any = vars(registry)["_activations"]
+    held: dict[str, Any] = {name: getattr(inside, name) for name in ("active", "callbacks")}
+    held |= vars(system_of(system))
+    kinds = (dict, list, set)
+    names = [name for name in held if isinstance(held[name], kinds)]
+    sizes = {name: len(held[name]) for name in names}
+    for pooled in ("table", "pool", "spare"):
+        del sizes[pooled]
+    assert {name: size for name, size in sizes.items() if size > 64} == {}
+    assert sizes["active"] == sizes["callbacks"] == sizes["cells"] == 0
 
 
-def test_idle_seconds_are_the_policy_of_classes_without_one(world: World) -> None:
+async def test_idle_seconds_are_the_policy_of_classes_without_one(system: ActorSystem) -> None:
     class Endless(Actor[str]):
         @override
         def on_receive(self, message: str) -> str:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system, idle_seconds=10)
-        await registry.ask(Endless, "e", "x")
-        await registry.ask(Session, "s", "x")
-        await asyncio.sleep(7.5)
-        assert registry.active_ids == [VirtualId.of(Endless, "e")]
-        await asyncio.sleep(5)
-        assert not registry.active_count
-        async with ActorSystem("other") as other:
-            forever = VirtualActorRegistry(other)
-            await forever.ask(Endless, "e", "x")
-            await asyncio.sleep(1000)
-            assert forever.active_count == 1
-
-    world.run(body)
+    registry = VirtualActorRegistry(system, idle_seconds=10)
+    await registry.ask(Endless, "e", "x")
+    await registry.ask(Session, "s", "x")
+    await asyncio.sleep(7.5)
+    assert registry.active_ids == [VirtualId.of(Endless, "e")]
+    await asyncio.sleep(5)
+    assert not registry.active_count
+    async with ActorSystem("other") as other:
+        forever = VirtualActorRegistry(other)
+        await forever.ask(Endless, "e", "x")
+        await asyncio.sleep(1000)
+        assert forever.active_count == 1
 
 
-def test_an_actor_that_never_started_does_not_save(world: World) -> None:
+async def test_an_actor_that_never_started_does_not_save(system: ActorSystem) -> None:
     class Slow(RegistryStore):
         @override
         async def put(self, key: str) -> None:
@@ -928,33 +854,27 @@ def test_an_actor_that_never_started_does_not_save(world: World) -> None:
         async def list_all(self) -> list[str]:
             return []
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system, Slow())
-        asked = asyncio.create_task(registry.ask(Session, "s", 1))
-        await asyncio.sleep(1)
-        await system_of(system).at(VirtualId.of(Session, "s").path).stop("now")
-        assert await asked == [1]
-        assert log == ["deleted", "s starts"]
-
-    world.run(body)
+    registry = VirtualActorRegistry(system, Slow())
+    asked = asyncio.create_task(registry.ask(Session, "s", 1))
+    await asyncio.sleep(1)
+    await system_of(system).at(VirtualId.of(Session, "s").path).stop("now")
+    assert await asked == [1]
+    assert log == ["deleted", "s starts"]
 
 
-def test_an_actor_that_is_stopped_before_it_began_does_not_save(
-    world: World, caplog: pytest.LogCaptureFixture
+async def test_an_actor_that_is_stopped_before_it_began_does_not_save(
+    system: ActorSystem, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        await registry.tell(Session, "s", 1)
-        await system_of(system).at(VirtualId.of(Session, "s").path).stop("current")
-        await asyncio.sleep(30)
-        assert database == {"s": [1]}
-        assert log[0] == "s starts"
-        assert "on_stopped" not in caplog.text
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    await registry.tell(Session, "s", 1)
+    await system_of(system).at(VirtualId.of(Session, "s").path).stop("current")
+    await asyncio.sleep(30)
+    assert database == {"s": [1]}
+    assert log[0] == "s starts"
+    assert "on_stopped" not in caplog.text
 
 
-def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(world: World) -> None:
+async def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(system: ActorSystem) -> None:
     class Child(Actor[str]):
         @override
         def on_receive(self, message: str) -> None: ...
@@ -974,17 +894,14 @@ def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(world: World) -> None
         def on_receive(self, message: str) -> str:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        before = asyncio.create_task(registry.ask(Parent, "p", "before"))
-        await asyncio.sleep(5)
-        await system_of(system).at(VirtualId.of(Parent, "p").path).stop("now")
-        await asyncio.sleep(0.5)  # its child is stopping
-        assert await registry.ask(Parent, "p", "meanwhile") == "meanwhile"
-        assert await before == "before"
-        assert log == ["start", "start"]
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    before = asyncio.create_task(registry.ask(Parent, "p", "before"))
+    await asyncio.sleep(5)
+    await system_of(system).at(VirtualId.of(Parent, "p").path).stop("now")
+    await asyncio.sleep(0.5)  # its child is stopping
+    assert await registry.ask(Parent, "p", "meanwhile") == "meanwhile"
+    assert await before == "before"
+    assert log == ["start", "start"]
 
 
 def test_context_variables_are_those_of_the_place_where_the_registry_was_made(
@@ -1067,27 +984,24 @@ async def _sent(
     return list(log)
 
 
-def test_a_virtual_actor_that_fails_restarts_and_keeps_its_mail(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        registry.on_deactivate(log.append)
-        assert await _sent(registry, "a", "fail", "b", "c") == [
-            "made",
-            "starts",
-            "a 1",
-            "fails at fail",
-            "stopped",
-            "made",
-            "restarts after broken",
-            "starts",
-            "b 1",
-            "c 2",
-        ]
-        assert registry.active_count == 1
-        await registry.deactivate_all()
-        assert log[-2:] == ["stopped", VirtualId.of(Fragile, "f")]
-
-    world.run(body)
+async def test_a_virtual_actor_that_fails_restarts_and_keeps_its_mail(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(system)
+    registry.on_deactivate(log.append)
+    assert await _sent(registry, "a", "fail", "b", "c") == [
+        "made",
+        "starts",
+        "a 1",
+        "fails at fail",
+        "stopped",
+        "made",
+        "restarts after broken",
+        "starts",
+        "b 1",
+        "c 2",
+    ]
+    assert registry.active_count == 1
+    await registry.deactivate_all()
+    assert log[-2:] == ["stopped", VirtualId.of(Fragile, "f")]
 
 
 def test_a_virtual_actor_resumes_or_escalates_as_the_systems_strategy_says(
@@ -1107,67 +1021,62 @@ def test_a_virtual_actor_resumes_or_escalates_as_the_systems_strategy_says(
     assert caplog.messages[-1] == f"/sim{PATH} failed"
 
 
-def test_a_virtual_actor_that_is_stopped_by_its_supervisor_comes_back_for_the_next_message(
-    world: World,
+async def test_a_virtual_actor_that_is_stopped_by_its_supervisor_comes_back_for_the_next_message(
+    system: ActorSystem,
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        system_of(system).strategy = OneForOneStrategy(decider={ValueError: Directive.STOP})
-        registry = VirtualActorRegistry(system, MemoryRegistryStore())
-        happened = await _sent(registry, "a", "fail", "b")
-        assert happened == ["made", "starts", "a 1", "stopped", "made", "starts", "b 1"]
+    system_of(system).strategy = OneForOneStrategy(decider={ValueError: Directive.STOP})
+    registry = VirtualActorRegistry(system, MemoryRegistryStore())
+    happened = await _sent(registry, "a", "fail", "b")
+    assert happened == ["made", "starts", "a 1", "stopped", "made", "starts", "b 1"]
+    with pytest.raises(ValueError, match="broken"):
+        await registry.ask(Fragile, "f", "fail")
+    while registry.active_count:  # noqa: ASYNC110 - on virtual time
+        await asyncio.sleep(0.1)
+    assert await registry.known_ids() == []
+    assert await _sent(registry, "c") == ["made", "starts", "c 1"]
+
+
+async def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(
+    system: ActorSystem,
+) -> None:
+    system_of(system).strategy = AllForOneStrategy(max_restarts=2)
+    registry = VirtualActorRegistry(system)
+    for id_ in ("g", "h"):  # theirs count for themselves
         with pytest.raises(ValueError, match="broken"):
-            await registry.ask(Fragile, "f", "fail")
-        while registry.active_count:  # noqa: ASYNC110 - on virtual time
-            await asyncio.sleep(0.1)
-        assert await registry.known_ids() == []
-        assert await _sent(registry, "c") == ["made", "starts", "c 1"]
-
-    world.run(body)
-
-
-def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        system_of(system).strategy = AllForOneStrategy(max_restarts=2)
-        registry = VirtualActorRegistry(system)
-        for id_ in ("g", "h"):  # theirs count for themselves
-            with pytest.raises(ValueError, match="broken"):
-                await registry.ask(Fragile, id_, "fail")
-            await registry.ask(Fragile, id_, "x")
-        happened = await _sent(registry, "fail", "fail", "a", "fail", "b")
-        assert [entry for entry in happened if entry != "fails at fail"] == [
-            "made",
-            "starts",
-            *["stopped", "made", "restarts after broken", "starts"] * 2,
-            "a 1",
-            *["stopped", "made", "starts"],  # and no restart
-            "b 1",
-        ]
-
-    world.run(body)
+            await registry.ask(Fragile, id_, "fail")
+        await registry.ask(Fragile, id_, "x")
+    happened = await _sent(registry, "fail", "fail", "a", "fail", "b")
+    assert [entry for entry in happened if entry != "fails at fail"] == [
+        "made",
+        "starts",
+        *["stopped", "made", "restarts after broken", "starts"] * 2,
+        "a 1",
+        *["stopped", "made", "starts"],  # and no restart
+        "b 1",
+    ]
 
 
-def test_mail_waits_while_a_virtual_actor_backs_off(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        system_of(system).strategy = OneForOneStrategy(backoff=spaced(5))
-        registry = VirtualActorRegistry(system, idle_seconds=1)
-        begun = asyncio.get_running_loop().time()
-        assert (await _sent(registry, "fail", "a", "b"))[-2:] == ["a 1", "b 2"]
-        assert asyncio.get_running_loop().time() - begun > 5
-        assert not system.dead_letters
-        with pytest.raises(ValueError, match="broken"):
-            await registry.ask(Fragile, "f", "fail")
-        waiting = asyncio.ensure_future(registry.ask(Fragile, "f", "x"))
-        await asyncio.sleep(1)
-        ref: ActorRef[str] = await system.get_actor(PATH)
-        log.clear()
-        await ref.stop("current")  # ends the wait, and the mail goes to the next
-        assert await waiting == 1
-        assert log == ["made", "starts", "x 1"]
-
-    world.run(body)
+async def test_mail_waits_while_a_virtual_actor_backs_off(system: ActorSystem) -> None:
+    system_of(system).strategy = OneForOneStrategy(backoff=spaced(5))
+    registry = VirtualActorRegistry(system, idle_seconds=1)
+    begun = asyncio.get_running_loop().time()
+    assert (await _sent(registry, "fail", "a", "b"))[-2:] == ["a 1", "b 2"]
+    assert asyncio.get_running_loop().time() - begun > 5
+    assert not system.dead_letters
+    with pytest.raises(ValueError, match="broken"):
+        await registry.ask(Fragile, "f", "fail")
+    waiting = asyncio.ensure_future(registry.ask(Fragile, "f", "x"))
+    await asyncio.sleep(1)
+    ref: ActorRef[str] = await system.get_actor(PATH)
+    log.clear()
+    await ref.stop("current")  # ends the wait, and the mail goes to the next
+    assert await waiting == 1
+    assert log == ["made", "starts", "x 1"]
 
 
-def test_a_restart_that_fails_leaves_the_mail_to_the_next_incarnation(world: World) -> None:
+async def test_a_restart_that_fails_leaves_the_mail_to_the_next_incarnation(
+    system: ActorSystem,
+) -> None:
     class Flickers(Fragile):
         @override
         def on_started(self) -> None:
@@ -1175,56 +1084,50 @@ def test_a_restart_that_fails_leaves_the_mail_to_the_next_incarnation(world: Wor
             if log.count("starts") == 2:
                 raise ConnectionError("down")
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system)
-        happened = await _sent(registry, "fail", "a", "b", kind=Flickers)
-        assert happened[-4:] == ["made", "starts", "a 1", "b 2"]
-        assert happened.count("made") == 3
-
-    world.run(body)
+    registry = VirtualActorRegistry(system)
+    happened = await _sent(registry, "fail", "a", "b", kind=Flickers)
+    assert happened[-4:] == ["made", "starts", "a 1", "b 2"]
+    assert happened.count("made") == 3
 
 
 @pytest.mark.parametrize(
     "strategy", [AllForOneStrategy(), RestForOneStrategy()], ids=["all", "rest"]
 )
-def test_virtual_actors_share_no_fate_with_others(
-    world: World, strategy: SupervisorStrategy
+async def test_virtual_actors_share_no_fate_with_others(
+    system: ActorSystem, strategy: SupervisorStrategy
 ) -> None:
     class Named(Fragile):
         @override
         def on_restart(self, error: BaseException) -> None:
             log.append(f"{self.context.self_ref.path} restarts")
 
-    async def body(system: ActorSystem) -> None:
-        system_of(system).strategy = strategy
-        registry = VirtualActorRegistry(system)
-        first = await system.spawn(Named, "first")
-        # One has the name of an actor of the system.
-        for id_ in ("first", "v"):
-            await registry.ask(Named, id_, "x")
-        last = await system.spawn(Named, "last")
-        log.clear()
-        with pytest.raises(ValueError, match="broken"):
-            await first.ask("fail")
-        assert await last.ask("x") == 1
-        assert await registry.ask(Named, "first", "x") == await registry.ask(Named, "v", "x") == 2
-        assert sorted(e for e in log if e.endswith(" restarts")) == [
-            "/first restarts",
-            "/last restarts",
-        ]
-        log.clear()
-        with pytest.raises(ValueError, match="broken"):
-            await registry.ask(Named, "first", "fail")
-        assert await registry.ask(Named, "first", "x") == 1
-        assert await registry.ask(Named, "v", "x") == 3
-        assert await first.ask("x") == 1
-        path = VirtualId.of(Named, "first").path
-        assert [e for e in log if e.endswith(" restarts")] == [f"{path} restarts"]
-
-    world.run(body)
+    system_of(system).strategy = strategy
+    registry = VirtualActorRegistry(system)
+    first = await system.spawn(Named, "first")
+    # One has the name of an actor of the system.
+    for id_ in ("first", "v"):
+        await registry.ask(Named, id_, "x")
+    last = await system.spawn(Named, "last")
+    log.clear()
+    with pytest.raises(ValueError, match="broken"):
+        await first.ask("fail")
+    assert await last.ask("x") == 1
+    assert await registry.ask(Named, "first", "x") == await registry.ask(Named, "v", "x") == 2
+    assert sorted(e for e in log if e.endswith(" restarts")) == [
+        "/first restarts",
+        "/last restarts",
+    ]
+    log.clear()
+    with pytest.raises(ValueError, match="broken"):
+        await registry.ask(Named, "first", "fail")
+    assert await registry.ask(Named, "first", "x") == 1
+    assert await registry.ask(Named, "v", "x") == 3
+    assert await first.ask("x") == 1
+    path = VirtualId.of(Named, "first").path
+    assert [e for e in log if e.endswith(" restarts")] == [f"{path} restarts"]
 
 
-def test_a_strategy_of_the_users_own_hears_of_no_virtual_actors(world: World) -> None:
+async def test_a_strategy_of_the_users_own_hears_of_no_virtual_actors(system: ActorSystem) -> None:
     seen: list[list[str]] = []
 
     @dataclass(frozen=True, slots=True, kw_only=True)
@@ -1234,40 +1137,34 @@ def test_a_strategy_of_the_users_own_hears_of_no_virtual_actors(world: World) ->
             seen.append(list(children))
             return (failed,)
 
-    async def body(system: ActorSystem) -> None:
-        system_of(system).strategy = Mine()
-        registry = VirtualActorRegistry(system)
-        plain = await system.spawn(Fragile, "plain")
-        for fails in (registry.ask(Fragile, "f", "fail"), plain.ask("fail")):
-            with pytest.raises(ValueError, match="broken"):
-                await fails
-        assert await registry.ask(Fragile, "f", "x") == await plain.ask("x") == 1
-        assert seen == [["plain"]]
-
-    world.run(body)
+    system_of(system).strategy = Mine()
+    registry = VirtualActorRegistry(system)
+    plain = await system.spawn(Fragile, "plain")
+    for fails in (registry.ask(Fragile, "f", "fail"), plain.ask("fail")):
+        with pytest.raises(ValueError, match="broken"):
+            await fails
+    assert await registry.ask(Fragile, "f", "x") == await plain.ask("x") == 1
+    assert seen == [["plain"]]
 
 
 # ------------------------------------------------------------ stores
 
 
-def test_known_ids_are_the_active_ones_and_those_in_the_store(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        store = MemoryRegistryStore()
-        await store.put(VirtualId.of(Session, "earlier").key)
-        await store.put("somebody else's")
-        registry = VirtualActorRegistry(system, store)
-        await registry.ask(Session, "now", 1)
-        known = await registry.known_ids()
-        assert known == [VirtualId.of(Session, "now"), VirtualId.of(Session, "earlier")]
-        await registry.ask(Session, "earlier", 1)
-        await registry.deactivate_all()
-        assert await registry.known_ids() == []
-
-    world.run(body)
+async def test_known_ids_are_the_active_ones_and_those_in_the_store(system: ActorSystem) -> None:
+    store = MemoryRegistryStore()
+    await store.put(VirtualId.of(Session, "earlier").key)
+    await store.put("somebody else's")
+    registry = VirtualActorRegistry(system, store)
+    await registry.ask(Session, "now", 1)
+    known = await registry.known_ids()
+    assert known == [VirtualId.of(Session, "now"), VirtualId.of(Session, "earlier")]
+    await registry.ask(Session, "earlier", 1)
+    await registry.deactivate_all()
+    assert await registry.known_ids() == []
 
 
-def test_while_a_store_forgets_an_actor_that_failed_to_start_mail_waits_for_the_next(
-    world: World,
+async def test_while_a_store_forgets_an_actor_that_failed_to_start_mail_waits_for_the_next(
+    system: ActorSystem,
 ) -> None:
     class Slow(RegistryStore):
         @override
@@ -1292,18 +1189,15 @@ def test_while_a_store_forgets_an_actor_that_failed_to_start_mail_waits_for_the_
         def on_receive(self, message: str) -> str:
             return message
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system, Slow())
-        with pytest.raises(ConnectionError):
-            await registry.ask(FailsOnce, "f", "x")
-        await asyncio.sleep(0.5)
-        assert await registry.ask(FailsOnce, "f", "y") == "y"
-
-    world.run(body)
+    registry = VirtualActorRegistry(system, Slow())
+    with pytest.raises(ConnectionError):
+        await registry.ask(FailsOnce, "f", "x")
+    await asyncio.sleep(0.5)
+    assert await registry.ask(FailsOnce, "f", "y") == "y"
 
 
-def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
-    world: World, caplog: pytest.LogCaptureFixture
+async def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
+    system: ActorSystem, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Unreachable(RegistryStore):
         @override
@@ -1318,43 +1212,35 @@ def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
         async def list_all(self) -> list[str]:
             raise ConnectionError("list")
 
-    async def body(system: ActorSystem) -> None:
-        registry = VirtualActorRegistry(system, Unreachable())
-        with caplog.at_level(logging.ERROR):
-            assert await registry.ask(Session, "s", 1) == [1]
-            await registry.deactivate(Session, "s")
-        assert not registry.active_count
-        assert [record.levelname for record in caplog.records] == ["ERROR", "ERROR"]
-        assert "failed to put the id of" in caplog.text
-        assert "failed to delete the id of" in caplog.text
-        with pytest.raises(ConnectionError, match="list"):
-            await registry.known_ids()
-
-    world.run(body)
+    registry = VirtualActorRegistry(system, Unreachable())
+    with caplog.at_level(logging.ERROR):
+        assert await registry.ask(Session, "s", 1) == [1]
+        await registry.deactivate(Session, "s")
+    assert not registry.active_count
+    assert [record.levelname for record in caplog.records] == ["ERROR", "ERROR"]
+    assert "failed to put the id of" in caplog.text
+    assert "failed to delete the id of" in caplog.text
+    with pytest.raises(ConnectionError, match="list"):
+        await registry.known_ids()
 
 
 # ------------------------------------------------------------ wrong input
 
 
-def test_a_system_has_one_registry(world: World) -> None:
+async def test_a_system_has_one_registry(system: ActorSystem) -> None:
     wrong: Any = None
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(
-            LookupError, match=r"no registry yet; .* VirtualActorRegistry\(system\)"
-        ):
-            VirtualActorRegistry.of(system)
-        first = VirtualActorRegistry(system)
-        with pytest.raises(RuntimeError, match=r"already has .* VirtualActorRegistry.of\(system\)"):
-            VirtualActorRegistry(system, MemoryRegistryStore())
-        assert VirtualActorRegistry.of(system) is first
-        assert await VirtualActorRegistry.of(system).ask(Session, "s", 1) == [1]
-        with pytest.raises(TypeError, match="system must be an ActorSystem, got None"):
-            VirtualActorRegistry.of(wrong)
-        other = ActorSystem("other")
-        assert VirtualActorRegistry(other) is VirtualActorRegistry.of(other) is not first
-
-    world.run(body)
+    with pytest.raises(LookupError, match=r"no registry yet; .* VirtualActorRegistry\(system\)"):
+        VirtualActorRegistry.of(system)
+    first = VirtualActorRegistry(system)
+    with pytest.raises(RuntimeError, match=r"already has .* VirtualActorRegistry.of\(system\)"):
+        VirtualActorRegistry(system, MemoryRegistryStore())
+    assert VirtualActorRegistry.of(system) is first
+    assert await VirtualActorRegistry.of(system).ask(Session, "s", 1) == [1]
+    with pytest.raises(TypeError, match="system must be an ActorSystem, got None"):
+        VirtualActorRegistry.of(wrong)
+    other = ActorSystem("other")
+    assert VirtualActorRegistry(other) is VirtualActorRegistry.of(other) is not first
 
 
 def test_a_registry_shows_only_what_is_for_its_users() -> None:

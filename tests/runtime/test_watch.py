@@ -307,19 +307,16 @@ def test_a_watcher_that_has_stopped_is_forgotten(world: World) -> None:
     assert not heard
 
 
-def test_a_notice_that_comes_too_late_is_no_dead_letter(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        watcher = await system.spawn(Watcher, "w")
-        mortal = await system.spawn(Mortal, "m")
-        await watcher.ask(Job("watch", mortal))
-        await watcher.tell(Job("sleep", 3))
-        await asyncio.sleep(1)
-        await mortal.stop("now")
-        await watcher.stop("now")
-        await watcher.join()
-        return list(system.dead_letters)
-
-    assert world.run(body) == []
+async def test_a_notice_that_comes_too_late_is_no_dead_letter(system: ActorSystem) -> None:
+    watcher = await system.spawn(Watcher, "w")
+    mortal = await system.spawn(Mortal, "m")
+    await watcher.ask(Job("watch", mortal))
+    await watcher.tell(Job("sleep", 3))
+    await asyncio.sleep(1)
+    await mortal.stop("now")
+    await watcher.stop("now")
+    await watcher.join()
+    assert list(system.dead_letters) == []
 
 
 def test_watches_survive_a_restart_of_the_watcher(world: World) -> None:
@@ -339,14 +336,11 @@ def test_watches_survive_a_restart_of_the_watcher(world: World) -> None:
 
 
 @in_one_world
-def test_an_actor_cannot_watch_itself(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        watcher = await system.spawn(Watcher, "w")
-        for what in ("watch", "free watch"):
-            with pytest.raises(ValueError, match="/sim/w cannot watch itself"):
-                await watcher.ask(Job(what, watcher))
-
-    world.run(body)
+async def test_an_actor_cannot_watch_itself(system: ActorSystem) -> None:
+    watcher = await system.spawn(Watcher, "w")
+    for what in ("watch", "free watch"):
+        with pytest.raises(ValueError, match="/sim/w cannot watch itself"):
+            await watcher.ask(Job(what, watcher))
 
 
 class Deaf(Actor[Job]):
@@ -358,24 +352,22 @@ class Deaf(Actor[Job]):
 
 
 @in_one_world
-def test_watching_without_a_handler_for_terminated_is_an_error_at_once(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        deaf, mortal = await system.spawn(Deaf, "d"), await system.spawn(Mortal, "m")
-        with pytest.raises(TypeError, match="Deaf has no handler for the message Terminated"):
-            await deaf.ask(Job("watch", mortal))
+async def test_watching_without_a_handler_for_terminated_is_an_error_at_once(
+    system: ActorSystem,
+) -> None:
+    deaf, mortal = await system.spawn(Deaf, "d"), await system.spawn(Mortal, "m")
+    with pytest.raises(TypeError, match="Deaf has no handler for the message Terminated"):
+        await deaf.ask(Job("watch", mortal))
 
-    world.run(body)
 
-
-def test_outside_of_actors_watching_is_a_defect_that_names_free_join(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        mortal = await system.spawn(Mortal, "m")
-        with pytest.raises(RuntimeError, match=r"free_join\(ref\)"):
-            await system.run_free(free_watch(mortal))
-        with pytest.raises(RuntimeError, match="is not an actor and cannot watch other actors"):
-            await system.run_free(free_unwatch(mortal))
-
-    world.run(body)
+async def test_outside_of_actors_watching_is_a_defect_that_names_free_join(
+    system: ActorSystem,
+) -> None:
+    mortal = await system.spawn(Mortal, "m")
+    with pytest.raises(RuntimeError, match=r"free_join\(ref\)"):
+        await system.run_free(free_watch(mortal))
+    with pytest.raises(RuntimeError, match="is not an actor and cannot watch other actors"):
+        await system.run_free(free_unwatch(mortal))
 
 
 @in_one_world
@@ -508,19 +500,16 @@ def test_cancelling_a_join_never_touches_the_actor_w1(world: World) -> None:
     assert world.run(body) is False
 
 
-def test_joins_that_were_given_up_are_not_kept(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        mortal: Any = await system.spawn(Mortal, "m")
-        stays = asyncio.ensure_future(mortal.join())
-        for _ in range(100):
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(mortal.join(), 0.1)
-        kept = len(mortal._binding.cold_state.joiners)
-        await mortal.stop()
-        await stays
-        return kept
-
-    assert world.run(body) < 20
+async def test_joins_that_were_given_up_are_not_kept(system: ActorSystem) -> None:
+    mortal: Any = await system.spawn(Mortal, "m")
+    stays = asyncio.ensure_future(mortal.join())
+    for _ in range(100):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(mortal.join(), 0.1)
+    kept = len(mortal._binding.cold_state.joiners)
+    await mortal.stop()
+    await stays
+    assert kept < 20
 
 
 def test_watching_is_an_effect_in_the_trace() -> None:

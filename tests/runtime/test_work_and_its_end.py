@@ -256,61 +256,51 @@ def test_w14_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
 # ---------------------------------------------------------------- W26
 
 
-def test_w26_a_race_that_is_given_up_leaves_no_racer(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        racing = race(work(1000), work(1001))
-        run = asyncio.ensure_future(system.run_free(racing))
-        await asyncio.sleep(1)
-        run.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await run
-        assert sorted(log) == ["interrupted 1000", "interrupted 1001"]
-        with pytest.raises(Exception, match="did not end within 1 s"):
-            await system.run_free(racing.timeout(1))
-        assert len(log) == 4
-        await system.run_free(race(racing, free_sleep(1)))
-        return len(log)
-
-    assert world.run(body) == 6
+async def test_w26_a_race_that_is_given_up_leaves_no_racer(system: ActorSystem) -> None:
+    racing = race(work(1000), work(1001))
+    run = asyncio.ensure_future(system.run_free(racing))
+    await asyncio.sleep(1)
+    run.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await run
+    assert sorted(log) == ["interrupted 1000", "interrupted 1001"]
+    with pytest.raises(Exception, match="did not end within 1 s"):
+        await system.run_free(racing.timeout(1))
+    assert len(log) == 4
+    await system.run_free(race(racing, free_sleep(1)))
+    assert len(log) == 6
 
 
 # ---------------------------------------------------------------- W33
 
 
 @pytest.mark.parametrize("how", ["await", "program"])
-def test_w33_a_self_ask_is_reported_with_its_cycle(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a")
-        began = now()
-        with pytest.raises(Exception, match=r"(?s)/sim/a waits for /sim/a") as caught:
-            await a.ask(Ask(a, Work(0), how))
-        assert isinstance(caught.value, Deadlock)
-        assert await a.ask(Work(0)) == 0
-        return now() - began
-
-    assert world.run(body) < 1
+async def test_w33_a_self_ask_is_reported_with_its_cycle(system: ActorSystem, how: str) -> None:
+    a = await system.spawn(Worker, "a")
+    began = now()
+    with pytest.raises(Exception, match=r"(?s)/sim/a waits for /sim/a") as caught:
+        await a.ask(Ask(a, Work(0), how))
+    assert isinstance(caught.value, Deadlock)
+    assert await a.ask(Work(0)) == 0
+    assert now() - began < 1
 
 
 @pytest.mark.parametrize("how", ["await", "program"])
-def test_w33_a_cycle_of_asks_is_reported_with_everybody_on_it(world: World, how: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a, b, c = [await system.spawn(Worker, name) for name in "abc"]
-        began = now()
-        with pytest.raises(Deadlock) as caught:
-            await a.ask(Ask(b, Ask(c, Ask(a, Work(0), how), how), how))
-        text = str(caught.value)
-        for who, whom in ("ab", "bc", "ca"):
-            assert f"/sim/{who} waits for /sim/{whom}" in text
-        # Nobody on the cycle is lost.
-        assert [await ref.ask(Work(0)) for ref in (a, b, c)] == [0, 0, 0]
-        return now() - began
+async def test_w33_a_cycle_of_asks_is_reported_with_everybody_on_it(
+    system: ActorSystem, how: str
+) -> None:
+    a, b, c = [await system.spawn(Worker, name) for name in "abc"]
+    began = now()
+    with pytest.raises(Deadlock) as caught:
+        await a.ask(Ask(b, Ask(c, Ask(a, Work(0), how), how), how))
+    text = str(caught.value)
+    for who, whom in ("ab", "bc", "ca"):
+        assert f"/sim/{who} waits for /sim/{whom}" in text
+    # Nobody on the cycle is lost.
+    assert [await ref.ask(Work(0)) for ref in (a, b, c)] == [0, 0, 0]
+    assert now() - began < 1
 
-    assert world.run(body) < 1
 
-
-def test_w33_a_reentrant_actor_may_ask_itself(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        a = await system.spawn(Worker, "a", reentrant=True)
-        return await a.ask(Ask(a, Ask(a, Work(1))))
-
-    assert world.run(body) == 1
+async def test_w33_a_reentrant_actor_may_ask_itself(system: ActorSystem) -> None:
+    a = await system.spawn(Worker, "a", reentrant=True)
+    assert await a.ask(Ask(a, Ask(a, Work(1)))) == 1

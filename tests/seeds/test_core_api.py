@@ -196,8 +196,8 @@ class Child(Actor[str]):
     ],
     ids=["one for one", "all for one"],
 )
-def test_a_strategy_restarts_the_failing_child_or_all_siblings(
-    world: World, strategy: SupervisorStrategy, sibling: int
+async def test_a_strategy_restarts_the_failing_child_or_all_siblings(
+    system: ActorSystem, strategy: SupervisorStrategy, sibling: int
 ) -> None:
     class Parent(Actor[Any]):
         @override
@@ -209,16 +209,13 @@ def test_a_strategy_restarts_the_failing_child_or_all_siblings(
             for name in ("failing", "sibling"):
                 await self.context.spawn(Child, name)
 
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(Parent, "parent")
-        paths = ("/parent/failing", "/parent/sibling")
-        assert [await system.ask(path, "count") for path in paths] == [1, 1]
-        with pytest.raises(ValueError, match="fail"):
-            await system.ask("/parent/failing", "fail")
-        await asyncio.sleep(1)
-        return [await system.ask(path, "count") for path in paths]
-
-    assert world.run(body) == [1, sibling]
+    await system.spawn(Parent, "parent")
+    paths = ("/parent/failing", "/parent/sibling")
+    assert [await system.ask(path, "count") for path in paths] == [1, 1]
+    with pytest.raises(ValueError, match="fail"):
+        await system.ask("/parent/failing", "fail")
+    await asyncio.sleep(1)
+    assert [await system.ask(path, "count") for path in paths] == [1, sibling]
 
 
 @pytest.mark.parametrize(

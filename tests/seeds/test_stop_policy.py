@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 from typing_extensions import override
-from worlds import World
 
 import effactor
 from effactor.actors._actor import Actor
@@ -32,37 +31,33 @@ def names() -> dict[str, Any]:
     return found
 
 
-def test_a_one_time_worker_stops_after_one_message(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        worker = await system.spawn(names()["OneTimeWorker"])
-        assert await worker.ask("task") == "TASK"
-        await worker.join()
-        with pytest.raises(ActorStopped):
-            await worker.ask("task")
-
-    world.run(body)
+async def test_a_one_time_worker_stops_after_one_message(system: ActorSystem) -> None:
+    worker = await system.spawn(names()["OneTimeWorker"])
+    assert await worker.ask("task") == "TASK"
+    await worker.join()
+    with pytest.raises(ActorStopped):
+        await worker.ask("task")
 
 
-def test_an_idle_cache_stops_after_a_minute(world: World) -> None:
+async def test_an_idle_cache_stops_after_a_minute(system: ActorSystem) -> None:
     def make() -> Any:
         cache = names()["IdleCache"]()
         cache.cache = {"a": 1}
         return cache
 
-    async def body(system: ActorSystem) -> None:
-        cache = await system.spawn(make)
-        begun = asyncio.get_running_loop().time()
-        assert await cache.ask("a") == 1
-        await asyncio.sleep(50)
-        assert await cache.ask("b") is None
-        await cache.join()
-        assert asyncio.get_running_loop().time() - begun == pytest.approx(110, abs=1)
-
-    world.run(body)
+    cache = await system.spawn(make)
+    begun = asyncio.get_running_loop().time()
+    assert await cache.ask("a") == 1
+    await asyncio.sleep(50)
+    assert await cache.ask("b") is None
+    await cache.join()
+    assert asyncio.get_running_loop().time() - begun == pytest.approx(110, abs=1)
 
 
 @pytest.mark.parametrize("policy", [StopMode.ONE_TIME, AfterMessage("hello"), StopMode.NEVER])
-def test_a_class_is_told_only_if_it_stops_by_itself(world: World, policy: StopPolicy) -> None:
+async def test_a_class_is_told_only_if_it_stops_by_itself(
+    system: ActorSystem, policy: StopPolicy
+) -> None:
     heard: list[str] = []
 
     class EchoActor(Actor[str]):
@@ -82,14 +77,11 @@ def test_a_class_is_told_only_if_it_stops_by_itself(world: World, policy: StopPo
             assert inspect.iscoroutine(running)
             await running
 
-    async def body(system: ActorSystem) -> None:
-        teller = await system.spawn(Teller)
-        if policy is StopMode.NEVER:
-            with pytest.raises(TypeError):
-                await teller.ask("go")
-            return
-        await teller.ask("go")
-        await teller.stop()
-        await teller.join()
-
-    world.run(body)
+    teller = await system.spawn(Teller)
+    if policy is StopMode.NEVER:
+        with pytest.raises(TypeError):
+            await teller.ask("go")
+        return
+    await teller.ask("go")
+    await teller.stop()
+    await teller.join()

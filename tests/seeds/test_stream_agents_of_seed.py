@@ -85,12 +85,11 @@ def test_a_stream_needs_no_agent(
     assert capsys.readouterr().out == "Received: {'a': 1}\n"
 
 
-def test_transfers_are_grouped_by_account(world: World, example: Callable[[str], Any]) -> None:
-    async def body(_: ActorSystem) -> None:
-        program = example("groupby")
-        async with program.app:
-            # Which comes once it is handled.
-            with pytest.raises(MessageDropped, match="the agent sent no reply"):
-                await program.stream.ask(program.BankTransfer("a", 1.5))
-
-    world.run(body)
+async def test_transfers_are_grouped_by_account(
+    world: World, example: Callable[[str], Any]
+) -> None:
+    program = example("groupby")
+    async with program.app:
+        # Which comes once it is handled.
+        with pytest.raises(MessageDropped, match="the agent sent no reply"):
+            await program.stream.ask(program.BankTransfer("a", 1.5))

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 from foreign_code import blocks, run_awaiting
 from typing_extensions import override
-from worlds import World
 
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import Directive, OneForOneStrategy
@@ -41,22 +40,21 @@ async def spawned(system: ActorSystem) -> Any:
     return await system.get_actor("/parent/worker")
 
 
-def test_the_failing_child_is_restarted_as_often_as_the_strategy_says(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        child = await spawned(system)
-        assert [await child.ask("count") for _ in range(2)] == [1, 2]
-        for _ in range(3):
-            with pytest.raises(ValueError, match="fail"):
-                await child.ask("fail")
-            assert await child.ask("count") == 1  # by a new instance
+async def test_the_failing_child_is_restarted_as_often_as_the_strategy_says(
+    system: ActorSystem,
+) -> None:
+    child = await spawned(system)
+    assert [await child.ask("count") for _ in range(2)] == [1, 2]
+    for _ in range(3):
         with pytest.raises(ValueError, match="fail"):
             await child.ask("fail")
-        await child.join()
-        with pytest.raises(ActorStopped):
-            await child.ask("count")
-        return sorted(system.actors())
-
-    assert world.run(body) == ["/parent"]
+        assert await child.ask("count") == 1  # by a new instance
+    with pytest.raises(ValueError, match="fail"):
+        await child.ask("fail")
+    await child.join()
+    with pytest.raises(ActorStopped):
+        await child.ask("count")
+    assert sorted(system.actors()) == ["/parent"]
 
 
 def test_the_directives_are_the_four() -> None:

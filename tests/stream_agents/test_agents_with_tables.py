@@ -79,53 +79,47 @@ def test_an_event_sees_what_those_before_it_have_changed(world: World) -> None:
     assert world.run(body) == {"a": 10}
 
 
-def test_whoever_handles_a_batch_cannot_change_tables(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("bank")
-        sums = app.Table("sums", default=int)
+async def test_whoever_handles_a_batch_cannot_change_tables(world: World) -> None:
+    app = App("bank")
+    sums = app.Table("sums", default=int)
 
-        @app.agent(name="books")
-        async def books(stream: StreamT[int]) -> None:
-            async for values in stream.batch(2):
-                sums["a"] += sum(values)
+    @app.agent(name="books")
+    async def books(stream: StreamT[int]) -> None:
+        async for values in stream.batch(2):
+            sums["a"] += sum(values)
 
-        async with app:
-            with pytest.raises(RuntimeError, match="table 'sums'"):
-                await books.join([1, 2])
-
-    world.run(body)
+    async with app:
+        with pytest.raises(RuntimeError, match="table 'sums'"):
+            await books.join([1, 2])
 
 
-def test_an_agent_with_concurrency_only_reads_tables(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("bank")
-        sums = app.Table("sums", default=int)
+async def test_an_agent_with_concurrency_only_reads_tables(world: World) -> None:
+    app = App("bank")
+    sums = app.Table("sums", default=int)
 
-        lists = app.Table("lists", default=list[int])
+    lists = app.Table("lists", default=list[int])
 
-        @app.agent(name="reads", concurrency=2)
-        async def reads(stream: StreamT[Any]) -> AsyncIterator[int]:
+    @app.agent(name="reads", concurrency=2)
+    async def reads(stream: StreamT[Any]) -> AsyncIterator[int]:
+        async for value in stream:
+            if value == 1:
+                sums.update(a=1)
+            if value == 2:
+                lists["a"].append(value)
+            yield sums["a"]
+
+    with pytest.raises(ValueError, match=r"a change of <Table sums>.*concurrency=1"):
+
+        @app.agent(concurrency=2)
+        async def visible(stream: StreamT[Any]) -> None:
             async for value in stream:
-                if value == 1:
-                    sums.update(a=1)
-                if value == 2:
-                    lists["a"].append(value)
-                yield sums["a"]
+                sums[value] += 1
 
-        with pytest.raises(ValueError, match=r"a change of <Table sums>.*concurrency=1"):
-
-            @app.agent(concurrency=2)
-            async def visible(stream: StreamT[Any]) -> None:
-                async for value in stream:
-                    sums[value] += 1
-
-        async with app:
-            assert await reads.ask(0) == 0
-            for value in (1, 2):
-                with pytest.raises(RuntimeError, match="concurrency=2 can only read"):
-                    await reads.ask(value)
-
-    world.run(body)
+    async with app:
+        assert await reads.ask(0) == 0
+        for value in (1, 2):
+            with pytest.raises(RuntimeError, match="concurrency=2 can only read"):
+                await reads.ask(value)
 
 
 class Basket(msgspec.Struct):

@@ -168,21 +168,18 @@ def test_an_app_runs_once_at_a_time_and_again_on_another_loop() -> None:
     asyncio.run(stops())
 
 
-def test_a_task_can_stop_its_app(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app, stopped = App("stops"), asyncio.Event()
+async def test_a_task_can_stop_its_app(world: World) -> None:
+    app, stopped = App("stops"), asyncio.Event()
 
-        @app.task
-        async def stops() -> None:
-            await app.stop()
-            stopped.set()
+    @app.task
+    async def stops() -> None:
+        await app.stop()
+        stopped.set()
 
-        await app.start()
-        await stopped.wait()
-        with pytest.raises(ActorStopped):
-            app.connected()
-
-    world.run(body)
+    await app.start()
+    await stopped.wait()
+    with pytest.raises(ActorStopped):
+        app.connected()
 
 
 @pytest.mark.parametrize(
@@ -219,44 +216,38 @@ def test_events_travel_as_the_function_of_the_agent_says(world: World) -> None:
     assert world.run(body) == "a"
 
 
-def test_a_key_or_value_of_a_wrong_type_is_refused(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("types")
-        numbers = app.topic("numbers", value_type=int, key_type=int, partitions=2)
+async def test_a_key_or_value_of_a_wrong_type_is_refused(world: World) -> None:
+    app = App("types")
+    numbers = app.topic("numbers", value_type=int, key_type=int, partitions=2)
 
-        @app.agent(sink=[numbers], name="echo")
-        async def echo(stream: StreamT[Any]) -> AsyncIterator[Any]:
-            async for each in stream:
-                yield each
+    @app.agent(sink=[numbers], name="echo")
+    async def echo(stream: StreamT[Any]) -> AsyncIterator[Any]:
+        async for each in stream:
+            yield each
 
-        async with app:
-            with pytest.raises(TypeError, match="'numbers' must have keys of int, got 'a'"):
-                await numbers.send(value=1, key="a")
-            await numbers.send(value=1, partition=1)
-            with pytest.raises(TypeError, match="'numbers' has messages of int, got 'a'"):
-                await echo.ask("a")
-
-    world.run(body)
+    async with app:
+        with pytest.raises(TypeError, match="'numbers' must have keys of int, got 'a'"):
+            await numbers.send(value=1, key="a")
+        await numbers.send(value=1, partition=1)
+        with pytest.raises(TypeError, match="'numbers' has messages of int, got 'a'"):
+            await echo.ask("a")
 
 
-def test_an_event_goes_to_the_partition_that_is_named(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("places")
+async def test_an_event_goes_to_the_partition_that_is_named(world: World) -> None:
+    app = App("places")
 
-        @app.agent(app.topic("values", partitions=3), name="where")
-        async def where(stream: StreamT[Any]) -> AsyncIterator[Any]:
-            async for event in stream.events():
-                yield event.partition
+    @app.agent(app.topic("values", partitions=3), name="where")
+    async def where(stream: StreamT[Any]) -> AsyncIterator[Any]:
+        async for event in stream.events():
+            yield event.partition
 
-        async with app:
-            found = [await where.ask(0, partition=number) for number in (2, 0, 1)]
-            with pytest.raises(ValueError, match="partitions 0 to 2, got 3"):
-                await where.cast(0, partition=3)
-            with pytest.raises(ValueError, match="belongs to partition"):
-                await asyncio.gather(*[where.cast(0, key="a", partition=n) for n in range(3)])
-        return found
-
-    assert world.run(body) == [2, 0, 1]
+    async with app:
+        found = [await where.ask(0, partition=number) for number in (2, 0, 1)]
+        with pytest.raises(ValueError, match="partitions 0 to 2, got 3"):
+            await where.cast(0, partition=3)
+        with pytest.raises(ValueError, match="belongs to partition"):
+            await asyncio.gather(*[where.cast(0, key="a", partition=n) for n in range(3)])
+    assert found == [2, 0, 1]
 
 
 def test_an_agent_is_tested_without_the_tasks_of_its_app(world: World) -> None:

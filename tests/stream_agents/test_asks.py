@@ -196,20 +196,17 @@ def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
     assert world.run(body) == (5, Add(1, 1))
 
 
-def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("sums", broker=MemoryBroker(encode=True))
+async def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
+    app = App("sums", broker=MemoryBroker(encode=True))
 
-        @app.agent(name="bad")
-        async def bad(stream: StreamT[int]) -> AsyncIterator[Any]:
-            async for _ in stream:
-                yield Add(1, 1)
+    @app.agent(name="bad")
+    async def bad(stream: StreamT[int]) -> AsyncIterator[Any]:
+        async for _ in stream:
+            yield Add(1, 1)
 
-        async with app:
-            with pytest.raises(RuntimeError, match="its type is not declared"):
-                await bad.ask(1)
-
-    world.run(body)
+    async with app:
+        with pytest.raises(RuntimeError, match="its type is not declared"):
+            await bad.ask(1)
 
 
 def client_of(agent: Any, app: App) -> Any:
@@ -276,23 +273,20 @@ def test_asks_that_wait_when_the_app_stops_end(world: World) -> None:
     assert isinstance(error, ActorStopped)
 
 
-def test_who_asked_before_the_stop_has_the_reply(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("stops")
+async def test_who_asked_before_the_stop_has_the_reply(world: World) -> None:
+    app = App("stops")
 
-        @app.agent(name="slow")
-        async def slow(stream: StreamT[int]) -> AsyncIterator[int]:
-            async for value in stream:
-                await asyncio.sleep(1)
-                yield value
+    @app.agent(name="slow")
+    async def slow(stream: StreamT[int]) -> AsyncIterator[int]:
+        async for value in stream:
+            await asyncio.sleep(1)
+            yield value
 
-        await app.start()
-        ask = asyncio.create_task(slow.ask(1))
-        await asyncio.sleep(0.1)
-        await app.stop()
-        return await ask
-
-    assert world.run(body) == 1
+    await app.start()
+    ask = asyncio.create_task(slow.ask(1))
+    await asyncio.sleep(0.1)
+    await app.stop()
+    assert await ask == 1
 
 
 def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:

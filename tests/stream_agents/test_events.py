@@ -590,38 +590,34 @@ def test_a_reply_can_go_to_another_agent(world: World) -> None:
     assert world.run(body) == [8, 10]
 
 
-def test_an_agent_replies_beside_other_streams(world: World) -> None:
+async def test_an_agent_replies_beside_other_streams(world: World) -> None:
     """The backchannel of Faust's guide."""
+    app = App("backchannel")
+    numbers = app.topic("numbers")
 
-    async def body(_: ActorSystem) -> Any:
-        app = App("backchannel")
-        numbers = app.topic("numbers")
+    @app.agent(app.topic("questions"), name="sums")
+    async def sums(backchannel: StreamT[str]) -> AsyncIterator[int]:
+        total = 0
+        questions = backchannel.events()
+        async for event in questions & numbers.stream().events():
+            if event.topic in backchannel.source.topic.topics:
+                yield total
+            else:
+                total += int(event.value)
 
-        @app.agent(app.topic("questions"), name="sums")
-        async def sums(backchannel: StreamT[str]) -> AsyncIterator[int]:
-            total = 0
-            questions = backchannel.events()
-            async for event in questions & numbers.stream().events():
-                if event.topic in backchannel.source.topic.topics:
-                    yield total
-                else:
-                    total += int(event.value)
-
-        clock = asyncio.get_running_loop().time
-        async with app:
-            assert await sums.ask("total?") == 0
-            for number in range(5):
-                await numbers.send(value=number)
-            while True:
-                total = await sums.ask("total?")
-                if total == 10:
-                    break
-                await asyncio.sleep(0)
-            began = clock()
-        assert clock() - began < 1  # both streams end with the app
-        return total
-
-    assert world.run(body) == 10
+    clock = asyncio.get_running_loop().time
+    async with app:
+        assert await sums.ask("total?") == 0
+        for number in range(5):
+            await numbers.send(value=number)
+        while True:
+            total = await sums.ask("total?")
+            if total == 10:
+                break
+            await asyncio.sleep(0)
+        began = clock()
+    assert clock() - began < 1  # both streams end with the app
+    assert total == 10
 
 
 def test_each_event_of_a_batch_can_have_its_reply(world: World) -> None:

@@ -116,27 +116,27 @@ def test_one_stream_may_be_far_ahead_of_the_other(world: World) -> None:
     assert letters == 0
 
 
-def test_a_stream_without_items_does_not_hold_up_the_other_one(world: World) -> None:
+async def test_a_stream_without_items_does_not_hold_up_the_other_one(system: ActorSystem) -> None:
     quiet = topic("quiet", Item)
 
-    async def body(system: ActorSystem) -> Any:
-        some = stream_of(slowly(range(9), 1)).map(lambda number: Item("a", number))
-        joined = (some & received(quiet)).join("key", within=2, how="left", time="time")
-        return await asyncio.wait_for(system.run_free(joined.take(2).to_list()), 10)
+    some = stream_of(slowly(range(9), 1)).map(lambda number: Item("a", number))
+    joined = (some & received(quiet)).join("key", within=2, how="left", time="time")
+    assert await asyncio.wait_for(system.run_free(joined.take(2).to_list()), 10) == [
+        (Item("a", 0), None),
+        (Item("a", 1), None),
+    ]
 
-    assert world.run(body) == [(Item("a", 0), None), (Item("a", 1), None)]
 
-
-def test_an_item_that_comes_too_late_is_a_dead_letter(world: World) -> None:
+async def test_an_item_that_comes_too_late_is_a_dead_letter(system: ActorSystem) -> None:
     old = Item("a", 6, 1)
 
-    async def body(system: ActorSystem) -> Any:
-        a, b = stream_of([Item("a", 10), Item("a", 7), old]), stream_of([Item("a", 8)])
-        joined = (a & b).join("key", within=5, time="time", late=3)
-        pairs = await system.run_free(joined.to_list())
-        return len(pairs), [(each.target, each.message) for each in system.dead_letters]
-
-    assert world.run(body) == (2, [("join", old)])
+    a, b = stream_of([Item("a", 10), Item("a", 7), old]), stream_of([Item("a", 8)])
+    joined = (a & b).join("key", within=5, time="time", late=3)
+    pairs = await system.run_free(joined.to_list())
+    assert (len(pairs), [(each.target, each.message) for each in system.dead_letters]) == (
+        2,
+        [("join", old)],
+    )
 
 
 def third(number: int) -> str:

@@ -111,16 +111,13 @@ def test_all_sources_are_left_once(
         assert source.closed == source.opened
 
 
-def test_a_failure_of_one_source_leaves_the_others(world: World) -> None:
+async def test_a_failure_of_one_source_leaves_the_others(system: ActorSystem) -> None:
     broken = stream_of(Watched([1, 0], 1)).map(lambda n: 1 / n)
     other = Watched(range(1000), 0.5)
 
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(ZeroDivisionError):
-            await system.run_free((broken & stream_of(other)).to_list())
-        assert (other.opened, other.closed) == (1, 1)
-
-    world.run(body)
+    with pytest.raises(ZeroDivisionError):
+        await system.run_free((broken & stream_of(other)).to_list())
+    assert (other.opened, other.closed) == (1, 1)
 
 
 async def wild(sim: Simulation) -> None:
@@ -145,33 +142,27 @@ def test_no_order_of_events_loses_an_item_or_leaves_a_source_open() -> None:
     assert verdict.ok, verdict
 
 
-def test_take_leaves_its_sources_while_others_go_on(world: World) -> None:
+async def test_take_leaves_its_sources_while_others_go_on(system: ActorSystem) -> None:
     sources = [Watched(range(1000), 1) for _ in range(2)]
     one, two = map(stream_of, sources)
 
-    async def body(system: ActorSystem) -> None:
-        merged = (one & two.batch(1)).traverse(pure, 2).take(3) & every(1)
-        async with system.items(merged) as items:
-            async for item in items:
-                if item == 9:
-                    break
-            assert [source.closed for source in sources] == [1, 1]
-
-    world.run(body)
+    merged = (one & two.batch(1)).traverse(pure, 2).take(3) & every(1)
+    async with system.items(merged) as items:
+        async for item in items:
+            if item == 9:
+                break
+        assert [source.closed for source in sources] == [1, 1]
 
 
-def test_after_its_end_a_loop_has_no_more_items(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ended, left = system.items(stream_of([1])), system.items(stream_of([1, 2]))
-        assert [item async for item in ended] == [1]
-        assert await anext(aiter(left)) == 1
-        await left.aclose()
-        return [await anext(aiter(items), "end") for items in (ended, left, left)]
-
-    assert world.run(body) == ["end"] * 3
+async def test_after_its_end_a_loop_has_no_more_items(system: ActorSystem) -> None:
+    ended, left = system.items(stream_of([1])), system.items(stream_of([1, 2]))
+    assert [item async for item in ended] == [1]
+    assert await anext(aiter(left)) == 1
+    await left.aclose()
+    assert [await anext(aiter(items), "end") for items in (ended, left, left)] == ["end"] * 3
 
 
-def test_a_loop_ends_if_the_system_shuts_down_between_two_items(world: World) -> None:
+async def test_a_loop_ends_if_the_system_shuts_down_between_two_items(world: World) -> None:
     async def slow() -> AsyncIterator[int]:
         try:
             yield 1
@@ -179,12 +170,9 @@ def test_a_loop_ends_if_the_system_shuts_down_between_two_items(world: World) ->
         finally:
             await asyncio.sleep(2)
 
-    async def body(_: ActorSystem) -> list[int]:
-        system, seen = ActorSystem("other"), dict[int, asyncio.Task[None]]()
-        async for item in system.items(stream_of(slow())):
-            seen[item] = asyncio.create_task(system.shutdown())
-            await asyncio.sleep(1)  # its finalisers still run
-        await asyncio.gather(*seen.values())
-        return list(seen)
-
-    assert world.run(body) == [1]
+    system, seen = ActorSystem("other"), dict[int, asyncio.Task[None]]()
+    async for item in system.items(stream_of(slow())):
+        seen[item] = asyncio.create_task(system.shutdown())
+        await asyncio.sleep(1)  # its finalisers still run
+    await asyncio.gather(*seen.values())
+    assert list(seen) == [1]

@@ -58,26 +58,20 @@ class Doubling(AgentActor[int, int]):
         return input * 2
 
 
-def test_replies_of_an_actor_are_a_stream(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        book = await system.spawn(Book, "book")
-        both = replies(book, Read(3)) & replies(book, Read(2)).map(lambda page: page + 10)
-        first = await system.run_free(replies(book, Read(9), ahead=1).take(2).to_list())
-        return first, sorted(await system.run_free(both.to_list()))
-
-    assert world.run(body) == ([0, 1], [0, 1, 2, 10, 11])
+async def test_replies_of_an_actor_are_a_stream(system: ActorSystem) -> None:
+    book = await system.spawn(Book, "book")
+    both = replies(book, Read(3)) & replies(book, Read(2)).map(lambda page: page + 10)
+    first = await system.run_free(replies(book, Read(9), ahead=1).take(2).to_list())
+    assert (first, sorted(await system.run_free(both.to_list()))) == ([0, 1], [0, 1, 2, 10, 11])
 
 
-def test_messages_of_topics_are_a_stream_from_its_first_pull_on(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.publish(prices, 1)
-        reading = asyncio.create_task(system.run_free(received(prices).take(3).to_list()))
-        await asyncio.sleep(1)
-        for price in range(2, 7):
-            await system.publish(prices, price)
-        return await reading
-
-    assert world.run(body) == [2, 3, 4]
+async def test_messages_of_topics_are_a_stream_from_its_first_pull_on(system: ActorSystem) -> None:
+    await system.publish(prices, 1)
+    reading = asyncio.create_task(system.run_free(received(prices).take(3).to_list()))
+    await asyncio.sleep(1)
+    for price in range(2, 7):
+        await system.publish(prices, price)
+    assert await reading == [2, 3, 4]
 
 
 def test_numbers_come_at_regular_times_and_none_piles_up(world: World) -> None:
@@ -93,16 +87,13 @@ def test_numbers_come_at_regular_times_and_none_piles_up(world: World) -> None:
     assert world.run(body) == [0, 2, 7, 9, 11, 13]
 
 
-def test_the_events_of_an_agents_run_are_a_stream(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        run = AgentSystem(system).run(Doubling, 4)
-        events = await system.run_free(stream_of(run).map(lambda event: event.type).to_list())
-        left = AgentSystem(system).run(Doubling, 400)
-        await system.run_free(stream_of(left).take(1).to_list())
-        await asyncio.sleep(1)
-        return events, len(system.actors())
-
-    assert world.run(body) == (["task_started", "task_completed"], 0)
+async def test_the_events_of_an_agents_run_are_a_stream(system: ActorSystem) -> None:
+    run = AgentSystem(system).run(Doubling, 4)
+    events = await system.run_free(stream_of(run).map(lambda event: event.type).to_list())
+    left = AgentSystem(system).run(Doubling, 400)
+    await system.run_free(stream_of(left).take(1).to_list())
+    await asyncio.sleep(1)
+    assert (events, len(system.actors())) == (["task_started", "task_completed"], 0)
 
 
 def test_a_stream_in_a_handler_or_in_the_block_of_a_system_is_iterated_there(world: World) -> None:
@@ -176,28 +167,25 @@ def test_a_source_is_never_further_ahead_than_stated(
 # ------------------------------------------------------------------ channels
 
 
-def test_whoever_offers_to_a_full_channel_waits(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        channel, log = Channel[int](2), list[int]()
+async def test_whoever_offers_to_a_full_channel_waits(system: ActorSystem) -> None:
+    channel, log = Channel[int](2), list[int]()
 
-        async def offer() -> None:
-            for number in range(6):
-                await channel.offer(number)
-                log.append(number)
-            channel.close()
+    async def offer() -> None:
+        for number in range(6):
+            await channel.offer(number)
+            log.append(number)
+        channel.close()
 
-        offering = asyncio.create_task(offer())
-        await asyncio.sleep(1)
-        assert log == [0, 1]
-        with pytest.raises(ChannelFull, match=r"the channel is full \(2 items\); 7 was rejected"):
-            channel.offer_nowait(7)
-        found = await system.run_free(stream_of(channel).to_list())
-        await offering
-        with pytest.raises(ChannelClosed, match="the channel is closed; 8 was rejected"):
-            await channel.offer(8)
-        return found
-
-    assert world.run(body) == list(range(6))
+    offering = asyncio.create_task(offer())
+    await asyncio.sleep(1)
+    assert log == [0, 1]
+    with pytest.raises(ChannelFull, match=r"the channel is full \(2 items\); 7 was rejected"):
+        channel.offer_nowait(7)
+    found = await system.run_free(stream_of(channel).to_list())
+    await offering
+    with pytest.raises(ChannelClosed, match="the channel is closed; 8 was rejected"):
+        await channel.offer(8)
+    assert found == list(range(6))
 
 
 @pytest.mark.parametrize(
@@ -254,30 +242,27 @@ def test_whoever_offers_learns_that_the_stream_was_left(world: World, leaves: st
     assert world.run(body) <= 1
 
 
-def test_an_async_generator_runs_in_one_task_and_only_when_asked(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        tasks, given, clock = set[Any](), list[int](), asyncio.get_running_loop().time
+async def test_an_async_generator_runs_in_one_task_and_only_when_asked(system: ActorSystem) -> None:
+    tasks, given, clock = set[Any](), list[int](), asyncio.get_running_loop().time
 
-        async def numbers() -> AsyncIterator[int]:
-            async with asyncio.timeout(20):
-                for number in count():
-                    tasks.add(asyncio.current_task())
-                    given.append(number)
-                    if number % 3 == 0:
-                        await asyncio.sleep(1)
-                    yield number
+    async def numbers() -> AsyncIterator[int]:
+        async with asyncio.timeout(20):
+            for number in count():
+                tasks.add(asyncio.current_task())
+                given.append(number)
+                if number % 3 == 0:
+                    await asyncio.sleep(1)
+                yield number
 
-        def check(number: int) -> int:
-            assert given == list(range(number + 1))
-            return number
+    def check(number: int) -> int:
+        assert given == list(range(number + 1))
+        return number
 
-        began = clock()
-        with pytest.raises(TimeoutError):
-            await system.run_free(stream_of(numbers()).map(check).to_list())
-        assert 20 <= clock() - began < 21
-        return len(tasks), given[-1] > 50
-
-    assert world.run(body) == (1, True)
+    began = clock()
+    with pytest.raises(TimeoutError):
+        await system.run_free(stream_of(numbers()).map(check).to_list())
+    assert 20 <= clock() - began < 21
+    assert (len(tasks), given[-1] > 50) == (1, True)
 
 
 def test_whoever_waits_for_an_async_generator_can_be_cancelled_at_once(world: World) -> None:
@@ -367,23 +352,19 @@ WRONG_RESULTS: Final[dict[str, Program[Any, Any]]] = {
 
 @in_one_of_each
 @pytest.mark.parametrize("step", ["map", "filter", "scan"])
-def test_no_step_takes_a_failure_for_the_end(world: World, step: str) -> None:
+async def test_no_step_takes_a_failure_for_the_end(system: ActorSystem, step: str) -> None:
     def fails(*_: Any) -> int:
         return next(iter(()))
 
-    async def body(system: ActorSystem) -> None:
-        arguments = (fails, 0) if step == "scan" else (fails,)
-        with pytest.raises(RuntimeError, match="StopIteration"):
-            await system.run_free(getattr(one, step)(*arguments).to_list())
-
-    world.run(body)
+    arguments = (fails, 0) if step == "scan" else (fails,)
+    with pytest.raises(RuntimeError, match="StopIteration"):
+        await system.run_free(getattr(one, step)(*arguments).to_list())
 
 
 @in_one_world
 @pytest.mark.parametrize("text", WRONG_RESULTS)
-def test_functions_that_return_something_else_are_named(world: World, text: str) -> None:
-    async def body(system: ActorSystem) -> None:
-        with pytest.raises(TypeError, match=text):
-            await system.run_free(WRONG_RESULTS[text])
-
-    world.run(body)
+async def test_functions_that_return_something_else_are_named(
+    system: ActorSystem, text: str
+) -> None:
+    with pytest.raises(TypeError, match=text):
+        await system.run_free(WRONG_RESULTS[text])

@@ -420,24 +420,20 @@ def test_no_window_expires_before_its_end(world: World) -> None:
     assert run_with(world, body) == {EPOCH: 2}
 
 
-def test_an_event_that_was_refused_closes_no_windows(world: World) -> None:
+async def test_an_event_that_was_refused_closes_no_windows(world: World) -> None:
     """As if a worker takes too long for it: it comes again, and perhaps never counts."""
-
-    async def body(_: ActorSystem) -> Any:
-        process = Process()
-        await process.tables.restore(System.here("test"))
-        for time in (100, 0):
-            changes = Changes(Event("a", time), EPOCH, f"events/0/{time}", "sums")
-            process.windowed["a"] += 1
-            if time:
-                changes.count()
-                for _publication, done in changes.outputs:
-                    done()
-            else:
-                save(changes)
-        return list(process.windowed.windows("a").values())
-
-    assert world.run(body) == [1, 1]
+    process = Process()
+    await process.tables.restore(System.here("test"))
+    for time in (100, 0):
+        changes = Changes(Event("a", time), EPOCH, f"events/0/{time}", "sums")
+        process.windowed["a"] += 1
+        if time:
+            changes.count()
+            for _publication, done in changes.outputs:
+                done()
+        else:
+            save(changes)
+    assert list(process.windowed.windows("a").values()) == [1, 1]
 
 
 def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:

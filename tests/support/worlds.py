@@ -1,12 +1,17 @@
 """The worlds in which every test of semantics runs: live, without real waiting, and simulated.
 
-The fixture `world` is one of them; the root conftest.py loads it.
+The fixture `world` is one of them; the root conftest.py loads it. An `async def` test with the
+parameter `system` or `world` runs inside each world. To assert something after the system has shut
+down, write a plain test that calls `world.run`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import heapq
+import inspect
+from functools import wraps
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 import hanging
@@ -190,3 +195,38 @@ def world(request: pytest.FixtureRequest) -> World:
     """One of the worlds."""
     one: World = request.param
     return one
+
+
+def _in_a_world(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+    """Make a plain test with the fixture `world` of an async one."""
+    wanted = inspect.signature(test).parameters
+
+    @wraps(test)
+    def run(world: World, **fixtures: object) -> None:
+        async def body(system: ActorSystem) -> bool:
+            given = {"world": world, "system": system, **fixtures}
+            await test(**{name: given[name] for name in wanted})
+            return True
+
+        assert world.run(body), "the world ended before the test"
+
+    names = dict.fromkeys("world" if name == "system" else name for name in wanted)
+    vars(run)["__signature__"] = inspect.Signature(
+        [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name in names]
+    )
+    return run
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_pycollect_makeitem(collector: pytest.Module, name: str, obj: object) -> object:
+    """Run async tests that take `system` or `world` in the worlds, and not by pytest-asyncio."""
+    if not (
+        name.startswith("test_")
+        and inspect.iscoroutinefunction(obj)
+        and {"system", "world"} & set(inspect.signature(obj).parameters)
+        and collector.path.is_relative_to(Path(__file__).parents[1])
+    ):
+        return None
+    test = _in_a_world(obj)
+    setattr(cast("Any", collector).obj, name, test)  # pytest looks each case up by its name
+    return collector.ihook.pytest_pycollect_makeitem(collector=collector, name=name, obj=test)

@@ -92,37 +92,32 @@ async def publish(system: ActorSystem, *values: int) -> None:
 
 
 @pytest.mark.parametrize("kind", [Declared, Chosen])
-def test_an_actor_receives_each_message_once_and_in_order(world: World, kind: type[Screen]) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await publish(system, 1)
-        ref = await system.spawn(kind)
-        await publish(system, 2, 3)
-        await system.publish(others, Price(4))
-        return await seen_by(ref)
-
-    assert world.run(body) == [[2, 3] if kind is Declared else [2, 3, 4]]
-
-
-def test_a_pool_subscribes_to_the_topics_of_its_workers_as_one_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await system.spawn(pool(Declared, 2), "screens")
-        await publish(system, 1, 2, 3)
-        workers = [await system.get_actor(f"/screens/{number}") for number in (1, 2)]
-        return sorted(chain(*await seen_by(*workers)))
-
-    assert world.run(body) == [1, 2, 3]
+async def test_an_actor_receives_each_message_once_and_in_order(
+    system: ActorSystem, kind: type[Screen]
+) -> None:
+    await publish(system, 1)
+    ref = await system.spawn(kind)
+    await publish(system, 2, 3)
+    await system.publish(others, Price(4))
+    assert await seen_by(ref) == [[2, 3] if kind is Declared else [2, 3, 4]]
 
 
-def test_subscriptions_begin_and_end(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(Screen)
-        for value, change in enumerate((free_subscribe, free_subscribe, free_unsubscribe)):
-            await system.run_free(change(prices, ref))
-            await publish(system, value)
-        await system.run_free(free_unsubscribe(prices, ref))
-        return await seen_by(ref)
+async def test_a_pool_subscribes_to_the_topics_of_its_workers_as_one_actor(
+    system: ActorSystem,
+) -> None:
+    await system.spawn(pool(Declared, 2), "screens")
+    await publish(system, 1, 2, 3)
+    workers = [await system.get_actor(f"/screens/{number}") for number in (1, 2)]
+    assert sorted(chain(*await seen_by(*workers))) == [1, 2, 3]
 
-    assert world.run(body) == [[0, 1]]
+
+async def test_subscriptions_begin_and_end(system: ActorSystem) -> None:
+    ref = await system.spawn(Screen)
+    for value, change in enumerate((free_subscribe, free_subscribe, free_unsubscribe)):
+        await system.run_free(change(prices, ref))
+        await publish(system, value)
+    await system.run_free(free_unsubscribe(prices, ref))
+    assert await seen_by(ref) == [[0, 1]]
 
 
 class Relay(Screen):
@@ -140,19 +135,16 @@ class Relay(Screen):
 
 @pytest.mark.parametrize("how", [{}, {"concurrency": 2}])
 @pytest.mark.parametrize("own", [False, True])
-def test_a_publisher_receives_its_own_messages_only_if_it_says_so(
-    world: World, how: Any, *, own: bool
+async def test_a_publisher_receives_its_own_messages_only_if_it_says_so(
+    system: ActorSystem, how: Any, *, own: bool
 ) -> None:
-    async def body(system: ActorSystem) -> Any:
-        relay, other = await system.spawn(Relay, **how), await system.spawn(Declared)
-        await system.run_free(free_subscribe(Subscription(prices, own=own), relay))
-        for way in (1, "1"):
-            await relay.ask(way)
-            await asyncio.sleep(1)  # messages of two senders may come in any order
-        await publish(system, 2)
-        return await seen_by(relay, other)
-
-    assert world.run(body) == [[1, 1, 2] if own else [2], [1, 1, 2]]
+    relay, other = await system.spawn(Relay, **how), await system.spawn(Declared)
+    await system.run_free(free_subscribe(Subscription(prices, own=own), relay))
+    for way in (1, "1"):
+        await relay.ask(way)
+        await asyncio.sleep(1)  # messages of two senders may come in any order
+    await publish(system, 2)
+    assert await seen_by(relay, other) == [[1, 1, 2] if own else [2], [1, 1, 2]]
 
 
 class Failing(Declared):
@@ -210,35 +202,29 @@ def test_a_mailbox_without_a_bound_does_not_grow_for_ever(
     assert world.run(lambda system: lost_by_slow(system, None)) == [3]
 
 
-def test_a_loop_receives_what_comes_until_the_system_ends(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        await publish(system, 0)
-        received = system.messages(prices, capacity=2)
-        await publish(system, 1, 2, 3)
-        shutdown = asyncio.create_task(system.shutdown())
-        seen = [price.value async for price in received]
-        await shutdown
-        return seen, [letter.message.value for letter in system.dead_letters]
-
-    assert world.run(body) == ([1, 2], [3])
+async def test_a_loop_receives_what_comes_until_the_system_ends(system: ActorSystem) -> None:
+    await publish(system, 0)
+    received = system.messages(prices, capacity=2)
+    await publish(system, 1, 2, 3)
+    shutdown = asyncio.create_task(system.shutdown())
+    seen = [price.value async for price in received]
+    await shutdown
+    assert (seen, [letter.message.value for letter in system.dead_letters]) == ([1, 2], [3])
 
 
 @pytest.mark.parametrize("left", ["break", "closed", "forgotten"])
-def test_to_leave_a_loop_ends_its_subscription(world: World, left: str) -> None:
-    async def body(system: ActorSystem) -> Any:
-        received = system.messages(prices, capacity=1)
-        if left == "break":
-            await publish(system, 1)
-            async for _ in received:
-                break
-        elif left == "closed":
-            async with received:
-                pass
-        del received
-        await publish(system, 2, 3)
-        return list(system.dead_letters), system_of(system).topics.route(prices.name)
-
-    assert world.run(body) == ([], ())
+async def test_to_leave_a_loop_ends_its_subscription(system: ActorSystem, left: str) -> None:
+    received = system.messages(prices, capacity=1)
+    if left == "break":
+        await publish(system, 1)
+        async for _ in received:
+            break
+    elif left == "closed":
+        async with received:
+            pass
+    del received
+    await publish(system, 2, 3)
+    assert (list(system.dead_letters), system_of(system).topics.route(prices.name)) == ([], ())
 
 
 def test_an_envelope_says_what_was_published_where(world: World) -> None:
@@ -258,14 +244,15 @@ def test_an_envelope_says_what_was_published_where(world: World) -> None:
     assert found == [("publish", {"topic": "shop.prices", "key": "tea"}, None)]
 
 
-def test_what_consumer_groups_have_not_handled_at_the_end_is_a_dead_letter(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        async with ActorSystem("shop") as system:
-            system.messages(Subscription(prices, group="billing"))
-            await publish(system, 1)
-        return [(letter.target, letter.message) for letter in system.dead_letters]
-
-    assert world.run(body) == [("shop.prices", Price(1))]
+async def test_what_consumer_groups_have_not_handled_at_the_end_is_a_dead_letter(
+    world: World,
+) -> None:
+    async with ActorSystem("shop") as system:
+        system.messages(Subscription(prices, group="billing"))
+        await publish(system, 1)
+    assert [(letter.target, letter.message) for letter in system.dead_letters] == [
+        ("shop.prices", Price(1))
+    ]
 
 
 def test_two_systems_hear_each_other_over_one_broker(world: World) -> None:

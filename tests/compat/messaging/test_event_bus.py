@@ -12,7 +12,6 @@ from worlds import World, in_one_of_each
 from effactor.actors._actor import Actor
 from effactor.compat.messaging._agents import AgentMessage, AgentResponse, NotFoundError
 from effactor.compat.messaging._delivery import EventBus
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
@@ -98,29 +97,27 @@ def test_in_a_simulation_it_is_a_finding() -> None:
 
 
 @in_one_of_each
-def test_responses_come_in_the_order_of_subscription_and_failures_are_some(world: World) -> None:
+async def test_responses_come_in_the_order_of_subscription_and_failures_are_some(
+    world: World,
+) -> None:
     """The guide's bus drops failures, so that nobody knows whose response is which."""
-
-    async def body(_: ActorSystem) -> None:
-        audit = Audit()
-        bus = a_bus(audit.hears, *(getattr(audit, name) for name in FAILURES), audit.hangs)
-        bus.subscribe("created", audit.responds)
-        responses = await bus.publish_and_wait("created", MESSAGE, timeout=1)
-        assert {response.correlation_id for response in responses} == {"c"}
-        assert [response.error_code or response.data for response in responses] == [
-            None,
-            "HANDLER_FAILED",
-            "NOT_FOUND",
-            "FULL",
-            "HANDLER_FAILED",
-            "TIMEOUT",
-            7,
-        ]
-        assert responses[1].error_message == "ValueError: no disk"
-        assert isinstance(responses[1].cause, ValueError)
-        assert audit.heard == ["created", "cancelled"]
-
-    world.run(body)
+    audit = Audit()
+    bus = a_bus(audit.hears, *(getattr(audit, name) for name in FAILURES), audit.hangs)
+    bus.subscribe("created", audit.responds)
+    responses = await bus.publish_and_wait("created", MESSAGE, timeout=1)
+    assert {response.correlation_id for response in responses} == {"c"}
+    assert [response.error_code or response.data for response in responses] == [
+        None,
+        "HANDLER_FAILED",
+        "NOT_FOUND",
+        "FULL",
+        "HANDLER_FAILED",
+        "TIMEOUT",
+        7,
+    ]
+    assert responses[1].error_message == "ValueError: no disk"
+    assert isinstance(responses[1].cause, ValueError)
+    assert audit.heard == ["created", "cancelled"]
 
 
 async def test_one_may_subscribe_twice_and_unsubscribe_once() -> None:

@@ -16,7 +16,6 @@ import effactor.compat.messaging
 from effactor.actors._message import Priority
 from effactor.compat.messaging._agents import AgentMessage, AgentResponse, AsyncAgentProtocol
 from effactor.compat.messaging._delivery import QueuedOrchestrator
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 TASK_MANAGER, PUBLISH, CALL = blocks(Path(__file__).with_name("guide.txt"))
 
@@ -80,41 +79,31 @@ async def a_task_manager() -> AsyncAgentProtocol:
     return manager
 
 
-def test_the_task_manager_works_behind_a_queue(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        orchestrator = QueuedOrchestrator()
-        orchestrator.register(await a_task_manager())
-        await orchestrator.start(num_workers=2)
-        titles = ["buy tea", "drink it"]
-        add = [AgentMessage("task_add", {"title": title}) for title in titles]
-        added = await asyncio.gather(*map(orchestrator.send, add))
-        assert [response.data["title"] for response in added] == titles
-        tea = {"id": added[0].data["id"]}
-        await orchestrator.send(AgentMessage("task_complete", tea, priority=Priority(1)))
-        got = await orchestrator.send(AgentMessage("task_get", tea))
-        assert got.data == {**tea, "title": "buy tea", "completed": True}
-        listed = await orchestrator.send(AgentMessage("task_list"))
-        assert sorted(listed.data) == titles
-        missing = AgentMessage("task_get", {"id": "7"}, correlation_id="c")
-        wrong = [
-            await orchestrator.send(message) for message in (missing, AgentMessage("task_fly"))
-        ]
-        assert [response.error_code for response in wrong] == ["NOT_FOUND", "UNKNOWN_ACTION"]
-        assert wrong[0].correlation_id == "c"
-        await orchestrator.shutdown()
-
-    world.run(body)
+async def test_the_task_manager_works_behind_a_queue(world: World) -> None:
+    orchestrator = QueuedOrchestrator()
+    orchestrator.register(await a_task_manager())
+    await orchestrator.start(num_workers=2)
+    titles = ["buy tea", "drink it"]
+    add = [AgentMessage("task_add", {"title": title}) for title in titles]
+    added = await asyncio.gather(*map(orchestrator.send, add))
+    assert [response.data["title"] for response in added] == titles
+    tea = {"id": added[0].data["id"]}
+    await orchestrator.send(AgentMessage("task_complete", tea, priority=Priority(1)))
+    got = await orchestrator.send(AgentMessage("task_get", tea))
+    assert got.data == {**tea, "title": "buy tea", "completed": True}
+    listed = await orchestrator.send(AgentMessage("task_list"))
+    assert sorted(listed.data) == titles
+    missing = AgentMessage("task_get", {"id": "7"}, correlation_id="c")
+    wrong = [await orchestrator.send(message) for message in (missing, AgentMessage("task_fly"))]
+    assert [response.error_code for response in wrong] == ["NOT_FOUND", "UNKNOWN_ACTION"]
+    assert wrong[0].correlation_id == "c"
+    await orchestrator.shutdown()
 
 
-def test_the_usage_of_the_bus_and_of_an_agent_works(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        audit, notification = Listener(), Listener()
-        names = presupposed()
-        await run_awaiting(
-            PUBLISH, {**names, "audit_agent": audit, "notification_agent": notification}
-        )
-        assert audit.heard == notification.heard == ["New task"]
-        names |= {"agent": await a_task_manager(), "message": AgentMessage("task_list")}
-        assert (await run_awaiting(CALL, names))["response"].data == []
-
-    world.run(body)
+async def test_the_usage_of_the_bus_and_of_an_agent_works(world: World) -> None:
+    audit, notification = Listener(), Listener()
+    names = presupposed()
+    await run_awaiting(PUBLISH, {**names, "audit_agent": audit, "notification_agent": notification})
+    assert audit.heard == notification.heard == ["New task"]
+    names |= {"agent": await a_task_manager(), "message": AgentMessage("task_list")}
+    assert (await run_awaiting(CALL, names))["response"].data == []

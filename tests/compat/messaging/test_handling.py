@@ -16,7 +16,6 @@ from effactor.compat.messaging._agents import (
     process_batch,
     process_with_limit,
 )
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.simulation.exploration.explore import explore
 
 
@@ -45,19 +44,16 @@ def numbers(*given: int) -> list[AgentMessage]:
     return [AgentMessage("double", {"number": number}) for number in given]
 
 
-def test_responses_come_in_the_order_of_the_messages(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        agent = Doubles()
-        responses = await process_batch(agent, numbers(0, 1, 2, 3))
-        assert [response.data for response in responses] == [0, 2, 4, 6]
-        assert agent.most == 4
-        agent = Doubles()
-        responses = await process_with_limit(agent, numbers(0, 1, 2, 3), max_concurrent=2)
-        assert [response.data for response in responses] == [0, 2, 4, 6]
-        assert agent.most == 2
-        assert await process_batch(agent, []) == []
-
-    world.run(body)
+async def test_responses_come_in_the_order_of_the_messages(world: World) -> None:
+    agent = Doubles()
+    responses = await process_batch(agent, numbers(0, 1, 2, 3))
+    assert [response.data for response in responses] == [0, 2, 4, 6]
+    assert agent.most == 4
+    agent = Doubles()
+    responses = await process_with_limit(agent, numbers(0, 1, 2, 3), max_concurrent=2)
+    assert [response.data for response in responses] == [0, 2, 4, 6]
+    assert agent.most == 2
+    assert await process_batch(agent, []) == []
 
 
 def test_the_first_failure_of_a_batch_leaves_nothing_running() -> None:
@@ -74,17 +70,14 @@ def test_the_first_failure_of_a_batch_leaves_nothing_running() -> None:
 
 
 @in_one_of_each
-def test_a_handler_that_takes_too_long_is_cancelled(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        agent = Doubles()
-        (message,) = numbers(0)
-        late = await handle_with_timeout(agent, message, 0.5)
-        assert (late.error_code, late.correlation_id) == ("TIMEOUT", message.id)
-        assert late.error_message == "'double' did not end within 0.5 s"
-        assert agent.now == 0
-        assert (await handle_with_timeout(agent, message)).data == 0
-
-    world.run(body)
+async def test_a_handler_that_takes_too_long_is_cancelled(world: World) -> None:
+    agent = Doubles()
+    (message,) = numbers(0)
+    late = await handle_with_timeout(agent, message, 0.5)
+    assert (late.error_code, late.correlation_id) == ("TIMEOUT", message.id)
+    assert late.error_message == "'double' did not end within 0.5 s"
+    assert agent.now == 0
+    assert (await handle_with_timeout(agent, message)).data == 0
 
 
 async def test_a_wrong_limit_is_refused() -> None:

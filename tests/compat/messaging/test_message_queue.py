@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from worlds import World
 
 from effactor.compat.messaging._delivery import AsyncMessageQueue, QueueMessage
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.simulation.scenario.run import simulate
 
 
@@ -45,15 +44,12 @@ def test_waiting_putters_keep_the_order_of_equal_messages(
     assert sorted(got, key=lambda item: item[0]) == sorted(put)
 
 
-def test_what_is_there_comes_out_by_priority(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        queue: AsyncMessageQueue[str] = AsyncMessageQueue()
-        for text in ["a0", "b9", "c0", "d9", "e5"]:
-            await queue.put(text, int(text[1]))
-        assert queue.qsize == 5
-        assert [await queue.get() for _ in range(5)] == ["b9", "d9", "e5", "a0", "c0"]
-
-    world.run(body)
+async def test_what_is_there_comes_out_by_priority(world: World) -> None:
+    queue: AsyncMessageQueue[str] = AsyncMessageQueue()
+    for text in ["a0", "b9", "c0", "d9", "e5"]:
+        await queue.put(text, int(text[1]))
+    assert queue.qsize == 5
+    assert [await queue.get() for _ in range(5)] == ["b9", "d9", "e5", "a0", "c0"]
 
 
 async def test_a_cancelled_putter_leaves_nothing() -> None:

@@ -123,22 +123,21 @@ def test_an_agent_that_raises_ends_neither_a_worker_nor_the_shutdown(
     world.run(body)
 
 
-def test_the_most_urgent_message_is_next_and_equal_ones_keep_their_order(world: World) -> None:
-    async def body(_: ActorSystem) -> None:
-        worker = Worker()
-        orchestrator = await started(QueuedOrchestrator(), worker, num_workers=1)
-        sends = [asyncio.create_task(orchestrator.send(wait("first")))]
+async def test_the_most_urgent_message_is_next_and_equal_ones_keep_their_order(
+    world: World,
+) -> None:
+    worker = Worker()
+    orchestrator = await started(QueuedOrchestrator(), worker, num_workers=1)
+    sends = [asyncio.create_task(orchestrator.send(wait("first")))]
+    await asyncio.sleep(0.01)
+    for item in ("a0", "b9", "c0", "d9"):
+        message = wait(item, priority=int(item[1]))
+        sends.append(asyncio.create_task(orchestrator.send(message)))
         await asyncio.sleep(0.01)
-        for item in ("a0", "b9", "c0", "d9"):
-            message = wait(item, priority=int(item[1]))
-            sends.append(asyncio.create_task(orchestrator.send(message)))
-            await asyncio.sleep(0.01)
-        await asyncio.gather(*sends)
-        order = [line.split()[0] for line in worker.log if line.endswith("begins")]
-        assert order == ["first", "b9", "d9", "a0", "c0"]
-        await orchestrator.shutdown()
-
-    world.run(body)
+    await asyncio.gather(*sends)
+    order = [line.split()[0] for line in worker.log if line.endswith("begins")]
+    assert order == ["first", "b9", "d9", "a0", "c0"]
+    await orchestrator.shutdown()
 
 
 @both
@@ -218,7 +217,7 @@ def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -
 
 
 @in_one_of_each
-def test_an_agent_that_does_not_shut_down_holds_up_no_other(world: World) -> None:
+async def test_an_agent_that_does_not_shut_down_holds_up_no_other(world: World) -> None:
     class Stuck(Worker):
         @override
         async def shutdown(self) -> None:
@@ -229,12 +228,9 @@ def test_an_agent_that_does_not_shut_down_holds_up_no_other(world: World) -> Non
         async def shutdown(self) -> None:
             raise ValueError("broken")
 
-    async def body(_: ActorSystem) -> None:
-        agents = Worker(), Stuck(), Broken(), Worker()
-        await (await started(AsyncOrchestrator(), *agents)).shutdown(timeout=1)
-        assert [agent.is_running for agent in agents] == [False, True, True, False]
-
-    world.run(body)
+    agents = Worker(), Stuck(), Broken(), Worker()
+    await (await started(AsyncOrchestrator(), *agents)).shutdown(timeout=1)
+    assert [agent.is_running for agent in agents] == [False, True, True, False]
 
 
 async def test_if_an_agent_does_not_start_shutdown_ends_those_before_it() -> None:

@@ -11,7 +11,6 @@ from returns import converters, iterables, methods, pipeline, pointfree
 from returns.interfaces.container import ContainerN
 from returns.interfaces.specific.result import ResultLikeN
 from returns.result import Failure, Result, Success
-from worlds import World
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -270,28 +269,22 @@ def test_returns_combines_programs(
     assert run_free(value.attempt()) == expected
 
 
-def test_collect_runs_programs_from_first_to_last(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        texts: list[str] = []
-        ref = await system.spawn(lambda: Paper(texts), "paper")
-        asks = [free_ask(ref, Write(text)) for text in "abc"]
-        assert await system.run_free(Fold.collect(asks, pure(()))) == (1, 2, 3)
-        assert texts == ["a", "b", "c"]
-
-    world.run(body)
+async def test_collect_runs_programs_from_first_to_last(system: ActorSystem) -> None:
+    texts: list[str] = []
+    ref = await system.spawn(lambda: Paper(texts), "paper")
+    asks = [free_ask(ref, Write(text)) for text in "abc"]
+    assert await system.run_free(Fold.collect(asks, pure(()))) == (1, 2, 3)
+    assert texts == ["a", "b", "c"]
 
 
-def test_collect_stops_at_the_first_failure(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        texts: list[str] = []
-        ref = await system.spawn(lambda: Paper(texts), "paper")
-        nobody: ActorRef[Write] = ActorRef.at("/nobody")
-        asks = [free_ask(to, Write(text)) for to, text in [(ref, "a"), (nobody, "b"), (ref, "c")]]
-        outcome = await system.run_free(Fold.collect(asks, pure(())).attempt())
-        assert isinstance(outcome.failure(), AskFailed)
-        assert texts == ["a"]
-
-    world.run(body)
+async def test_collect_stops_at_the_first_failure(system: ActorSystem) -> None:
+    texts: list[str] = []
+    ref = await system.spawn(lambda: Paper(texts), "paper")
+    nobody: ActorRef[Write] = ActorRef.at("/nobody")
+    asks = [free_ask(to, Write(text)) for to, text in [(ref, "a"), (nobody, "b"), (ref, "c")]]
+    outcome = await system.run_free(Fold.collect(asks, pure(())).attempt())
+    assert isinstance(outcome.failure(), AskFailed)
+    assert texts == ["a"]
 
 
 def test_a_long_collect_needs_no_deep_stack() -> None:
@@ -299,9 +292,6 @@ def test_a_long_collect_needs_no_deep_stack() -> None:
     assert run_free(Fold.collect(many, pure(()))) == tuple(range(2_000))
 
 
-def test_flow_asks_an_actor(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        value = flow(free_spawn(lambda: Paper([])), bind(write), map_(add))
-        assert await system.run_free(value) == 2
-
-    world.run(body)
+async def test_flow_asks_an_actor(system: ActorSystem) -> None:
+    value = flow(free_spawn(lambda: Paper([])), bind(write), map_(add))
+    assert await system.run_free(value) == 2

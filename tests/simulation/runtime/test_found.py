@@ -43,21 +43,18 @@ class StartsSlowly(Plain):
 
 
 @pytest.mark.parametrize("how", ["shutdown", "stop"])
-def test_a_spawn_whose_actor_is_stopped_while_it_starts_fails_with_actor_stopped(
-    world: World, how: str
+async def test_a_spawn_whose_actor_is_stopped_while_it_starts_fails_with_actor_stopped(
+    system: ActorSystem, how: str
 ) -> None:
-    async def body(system: ActorSystem) -> None:
-        spawning = asyncio.ensure_future(system.spawn(StartsSlowly, "slow"))
-        await asyncio.sleep(1)
-        if how == "shutdown":
-            await system.shutdown("now")
-        else:
-            ref = await system.get_actor("/slow")
-            await ref.stop("now")
-        with pytest.raises(ActorStopped, match=r"slow was stopped \(asked to stop"):
-            await spawning
-
-    world.run(body)
+    spawning = asyncio.ensure_future(system.spawn(StartsSlowly, "slow"))
+    await asyncio.sleep(1)
+    if how == "shutdown":
+        await system.shutdown("now")
+    else:
+        ref = await system.get_actor("/slow")
+        await ref.stop("now")
+    with pytest.raises(ActorStopped, match=r"slow was stopped \(asked to stop"):
+        await spawning
 
 
 async def _crashes_while_it_shuts_down(sim: Simulation) -> None:
