@@ -14,7 +14,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 from effactor import events
 from effactor.actors._actor import Actor
@@ -45,7 +44,6 @@ AT: ActorRef[Any] = ActorRef.at("/echo")
 class Echo(Actor[Any]):
     """Answers a message, or what a function that it gets answers for it."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         if not callable(message):
             return message
@@ -57,7 +55,6 @@ class Picky(Actor[Any]):
     def __init__(self, taste: str) -> None:
         self.taste = taste
 
-    @override
     def on_receive(self, message: Any) -> str:
         return self.taste
 
@@ -540,7 +537,6 @@ def test_without_a_running_loop_what_needs_one_says_so() -> None:
 class Hasty(Middleware):
     """Awaits nothing."""
 
-    @override
     async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
         return next_fn(ctx, message)
 

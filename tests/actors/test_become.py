@@ -9,7 +9,6 @@ from functools import partial
 from typing import Annotated, Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -68,7 +67,6 @@ class Door(Actor[Enter | Lock | Unlock | Do_]):
     def __init__(self) -> None:
         self.is_locked = False
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         log.append("restarted")
 
@@ -158,7 +156,6 @@ def test_messages_that_wait_already_are_for_the_new_handlers(world: World, how: 
 
 def test_what_a_handler_tells_itself_is_for_the_new_handlers(world: World) -> None:
     class Turns(Actor[str]):
-        @override
         def on_receive(self, message: str) -> Any:
             log.append(f"first {message}")
             if message == "a":
@@ -213,7 +210,6 @@ async def test_become_replaces_what_it_became_and_unbecome_goes_back_to_the_clas
     system: ActorSystem,
 ) -> None:
     class Mood(Actor[str]):
-        @override
         def on_receive(self, message: str) -> Any:
             return self.change("calm", message)
 
@@ -241,13 +237,11 @@ async def test_become_replaces_what_it_became_and_unbecome_goes_back_to_the_clas
 
 def test_an_actor_may_become_something_when_it_starts(world: World) -> None:
     class Locked(Door):
-        @override
         def on_started(self) -> Program[None]:
             self.is_locked = True
             return become(self.waits, self.unlock)
 
     class LockedToo(Door):
-        @override
         def on_started(self) -> None:
             self.is_locked = True
             self.context.become(self.waits, self.unlock)
@@ -340,7 +334,6 @@ def test_a_method_of_another_object_is_called_on_that_object(world: World) -> No
         def __init__(self) -> None:
             super().__init__("hello")
 
-        @override
         def on_receive(self, message: str) -> Any:
             return become(Greeter(message).greet)
 
@@ -366,7 +359,6 @@ async def test_two_actors_of_a_class_change_apart(system: ActorSystem) -> None:
 
 async def test_unstash_all_of_the_context_puts_messages_back(system: ActorSystem) -> None:
     class Patient(Actor):
-        @override
         def on_receive(self, message: str) -> Any:
             if message != "now":
                 return stash()

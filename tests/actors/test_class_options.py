@@ -9,7 +9,6 @@ from types import new_class
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -31,7 +30,6 @@ if TYPE_CHECKING:
 class Notes(Middleware):
     """Says that it was there."""
 
-    @override
     async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
         return [await next_fn(ctx, message), "noted"]
 
@@ -47,7 +45,6 @@ class Report(Actor[str], dispatcher="thread", middlewares=[Notes()]):
 class Summary(AgentActor[str, int], dispatcher="thread", middlewares=[Notes()]):
     """Blocks, too."""
 
-    @override
     def execute(self, _: str) -> Any:
         return threading.get_ident()
 

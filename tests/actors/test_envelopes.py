@@ -10,7 +10,6 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor.actors._actor import Actor
@@ -322,7 +321,6 @@ def test_a_handlers_priority_counts_unless_the_sender_says_otherwise(world: Worl
 
 async def test_outside_of_a_message_there_is_no_envelope(system: ActorSystem) -> None:
     class Early(Actor[Any]):
-        @override
         async def on_started(self) -> None:
             with pytest.raises(RuntimeError, match=r"Early#1 is not handling a message here"):
                 _ = self.context.message
@@ -373,12 +371,10 @@ def test_whether_a_class_reads_envelopes_is_seen_in_its_methods() -> None:
             return self.context.message.id
 
     class CatchAll(Actor[Any]):
-        @override
         def on_receive(self, message: Any) -> Any:
             return self.context.message.id
 
     class InLambda(Actor[Any]):
-        @override
         def on_receive(self, message: Any) -> Any:
             return list(map(lambda _: self.context.message.id, [1]))  # noqa: C417
 
@@ -402,7 +398,6 @@ def test_whether_a_class_reads_envelopes_is_seen_in_its_methods() -> None:
 
     class Mixed(Mixin, Actor[Any]):
         @property
-        @override
         def context(self) -> Any:
             return super().context
 

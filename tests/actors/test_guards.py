@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from returns.result import Success
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -57,7 +56,6 @@ class Strict(Actor[Deposit | Open]):
     def __init__(self) -> None:
         self.open = False
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         log.append(f"restarted after {error!r}")
 
@@ -143,7 +141,6 @@ def test_a_handler_that_lets_anothers_unhandled_through_has_failed(world: World)
         def __init__(self, bank: ActorRef[Any]) -> None:
             self.bank = bank
 
-        @override
         def on_restart(self, error: BaseException) -> None:
             log.append("restarted")
 

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -237,6 +236,5 @@ def test_wrong_replies_are_refused() -> None:
     with refused("Override.get replies str, but Get declares int"):
 
         class Override(Module):
-            @override
             def get(self, message: Get) -> str:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
                 return ""

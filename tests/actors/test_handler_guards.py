@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Annotated, Any, NewType
 
 import pytest
-from typing_extensions import TypeAliasType, override
+from typing_extensions import TypeAliasType
 
 from effactor.actors._actor import Actor
 from effactor.actors._behavior import NoGuardHolds
@@ -129,7 +129,6 @@ def test_where_no_guard_holds_on_receive_has_its_turn_and_then_nobody() -> None:
             return "some"
 
     class Rest(Strict):
-        @override
         def on_receive(self, message: object) -> object:
             return ("rest", message)
 
@@ -169,7 +168,6 @@ def test_a_handler_of_a_subclass_without_guard_hides_all_of_its_base() -> None:
 
 def test_an_override_without_the_decorator_keeps_the_guard() -> None:
     class Loud(Bank):
-        @override
         def much(self, message: Deposit) -> str:
             return "MUCH"
 
@@ -179,7 +177,6 @@ def test_an_override_without_the_decorator_keeps_the_guard() -> None:
 def test_an_override_with_the_decorator_has_the_guard_that_it_names() -> None:
     class Other(Bank):
         @handler(when=lambda _, message: message.amount == 1)
-        @override
         def much(self, message: Deposit) -> str:
             return "one"
 
@@ -308,7 +305,6 @@ def test_a_priority_is_given_to_the_decorator() -> None:
 
 def test_a_priority_stands_in_the_messages_of_the_class() -> None:
     class Desk(Actor[Annotated[Deposit, Priority(4)] | Urgent]):
-        @override
         def on_receive(self, message: object) -> None:
             pass
 
@@ -419,7 +415,6 @@ def test_a_subclass_of_a_streamed_message_is_streamed() -> None:
         pass
 
     class Rest(Actor):
-        @override
         async def on_receive(self, message: Any) -> AsyncIterator[Any]:
             yield message
 

@@ -10,7 +10,7 @@ from functools import wraps
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedDict, Union
 
 import pytest
-from typing_extensions import TypeAliasType, TypeVar, override
+from typing_extensions import TypeAliasType, TypeVar
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -206,7 +206,6 @@ def test_handlers_are_inherited_and_added_to() -> None:
 
 def test_an_override_without_the_decorator_is_the_handler() -> None:
     class Double(Counter):
-        @override
         def inc(self, message: Inc) -> None:
             self.count += 2 * message.by
 
@@ -217,7 +216,6 @@ def test_an_override_without_the_decorator_is_the_handler() -> None:
 
 def test_an_override_may_be_async_where_the_base_was_not() -> None:
     class Slow(Counter):
-        @override
         async def get(self, message: Get) -> int:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
             return 1
 
@@ -242,7 +240,6 @@ def test_an_override_for_another_message_no_longer_handles_the_first() -> None:
 
     class Moved(Base):
         @handler
-        @override
         def on(self, message: Name) -> str:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
             return "name"
 
@@ -341,12 +338,10 @@ def test_on_receive_takes_what_no_handler_takes() -> None:
         def get(self, message: Get) -> int:
             return 1
 
-        @override
         def on_receive(self, message: object) -> object:
             return ("rest", message)
 
     class AsyncRest(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             return message
 
@@ -372,7 +367,6 @@ def test_an_actor_without_type_argument_may_handle_anything_or_nothing() -> None
 
 def test_hooks_count_only_when_the_class_has_its_own() -> None:
     class Hooked(Actor):
-        @override
         def on_started(self) -> None:
             pass
 
@@ -473,14 +467,12 @@ def test_generator_functions_are_refused_with_the_way_out() -> None:
     with refused("GenAll.on_receive is a generator function", "put @program"):
 
         class GenAll(Actor):
-            @override
             def on_receive(self, message: object) -> Do[int]:
                 return (yield from pure(1))
 
     with refused("GenOverride.get is a generator function", "put @program"):
 
         class GenOverride(Counter):
-            @override
             def get(self, message: Get) -> Do[int]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
                 return (yield from pure(1))
 
@@ -498,7 +490,6 @@ def test_a_declared_message_without_handler_is_refused() -> None:
         def inc(self, message: Inc) -> None:
             pass
 
-        @override
         def on_receive(self, message: object) -> object:
             return None
 
@@ -676,7 +667,6 @@ def test_a_wrong_reply_of_an_override_is_refused() -> None:
     with refused("Override.get replies str, but Get declares int"):
 
         class Override(Counter):
-            @override
             def get(self, message: Get) -> str:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
                 return ""
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import in_one_world
 
 from effactor.actors._actor import Actor
@@ -69,7 +68,6 @@ class Looks(Actor[Look | Items]):
 class Once(Looks):
     """A child for one message."""
 
-    @override
     def stop_policy(self) -> StopMode:
         return StopMode.ONE_TIME
 

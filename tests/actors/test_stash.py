@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from returns.result import Failure
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -369,7 +368,6 @@ def test_a_restart_puts_messages_back_before_other_mail(world: World) -> None:
 class Eager(Actor[Act]):
     """Stashes where there is nothing to set aside."""
 
-    @override
     def on_started(self) -> Any:
         return stash()
 
@@ -402,7 +400,6 @@ def test_a_run_has_no_message_and_no_mailbox(world: World) -> None:
 class Counter(Actor[Act]):
     """Puts back from a hook."""
 
-    @override
     def on_started(self) -> Any:
         return unstash_all().map(log.append)
 
@@ -517,7 +514,6 @@ def test_a_crash_while_a_message_is_handled_again_fails_its_ask() -> None:
         """Takes its time over whoever passes."""
 
         @handler
-        @override
         def enter(self, message: Enter) -> Program[str, str]:
             return free_sleep(10).then(pure("late")) if self.open else stash().then(pure(""))
 

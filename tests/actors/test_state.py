@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -60,11 +59,9 @@ class Account(Actor[Add | Run]):
     def run(self, message: Run) -> Any:
         return message.what(self)
 
-    @override
     def save_state(self) -> Any:
         return self.data
 
-    @override
     def load_state(self, state: Any) -> Any:
         log.append(self.context.self_ref.path)
         if state == "bad":
@@ -75,12 +72,10 @@ class Account(Actor[Add | Run]):
 class Async(Account):
     """The same with hooks that wait."""
 
-    @override
     async def save_state(self) -> Any:
         await asyncio.sleep(1)
         return super().save_state()
 
-    @override
     async def load_state(self, state: Any) -> Any:
         await asyncio.sleep(1)
         super().load_state(state)
@@ -89,13 +84,11 @@ class Async(Account):
 class Free(Account):
     """The same with hooks that are programs."""
 
-    @override
     @program
     def save_state(self) -> Do[Any]:
         yield from free_sleep(1)
         return super().save_state()
 
-    @override
     @program
     def load_state(self, state: Any) -> Do[None]:
         yield from free_sleep(1)
@@ -105,7 +98,6 @@ class Free(Account):
 class Parent(Account):
     """Has a child, whether it was loaded or not."""
 
-    @override
     async def on_started(self) -> None:
         await self.context.spawn(Account, "child")
 
@@ -218,12 +210,10 @@ async def test_a_save_that_fails_says_which_actor_and_the_actor_lives_on(
     system: ActorSystem,
 ) -> None:
     class Shy(Account):
-        @override
         def save_state(self) -> Any:
             raise LookupError("not mine to tell")
 
     class Odd(Account):
-        @override
         def save_state(self) -> Any:
             return (n for n in range(3))
 
@@ -315,15 +305,12 @@ class StackInbox(Inbox):
     def __init__(self) -> None:
         self.items: list[Any] = []
 
-    @override
     def put(self, item: Any) -> None:
         self.items.append(item)
 
-    @override
     def take(self) -> Any:
         return self.items.pop() if self.items else None
 
-    @override
     def __len__(self) -> int:
         return len(self.items)
 
@@ -331,7 +318,6 @@ class StackInbox(Inbox):
 class Stack(Mailbox):
     """A mailbox of somebody else's."""
 
-    @override
     def open(self) -> Inbox:
         return StackInbox()
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -36,7 +35,6 @@ class Job(Message[Any]):
 class Slowly(Job):
     """Takes long, and is the same as a job of that name."""
 
-    @override
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Job) and other.n == self.n
 
@@ -46,16 +44,13 @@ class Slowly(Job):
 class Worker(Actor[Any]):
     policy: Any = StopMode.NEVER
 
-    @override
     def stop_policy(self) -> StopPolicy:
         policy: StopPolicy = self.policy
         return policy
 
-    @override
     async def on_started(self) -> None:
         LOG.append("started")
 
-    @override
     async def on_stopped(self) -> None:
         LOG.append("stopped")
 
@@ -143,7 +138,6 @@ async def test_a_message_that_nobody_handles_counts_for_a_one_time_actor(
     system: ActorSystem,
 ) -> None:
     class Gate(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             ctx.drop("not today")
 
@@ -165,12 +159,10 @@ async def test_a_message_set_aside_does_not_count(system: ActorSystem) -> None:
             self.ready = True
             return unstash_all()
 
-        @override
         @handler(Job)
         def job(self, message: Job) -> Any:
             return message.n if self.ready else stash()
 
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterMessage(Job(1))
 
@@ -201,11 +193,9 @@ def test_a_comparison_that_raises_neither_fails_the_ask_nor_stops_the_actor(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Awkward:
-        @override
         def __hash__(self) -> int:
             return 1
 
-        @override
         def __eq__(self, other: object) -> bool:
             raise ValueError("the truth value is ambiguous")
 
@@ -336,7 +326,6 @@ async def test_a_last_message_that_is_not_handled_after_all_ends_nothing(
     class Later(Once):
         ready = False
 
-        @override
         @handler(Job)
         async def job(self, message: Job) -> Any:
             await asyncio.sleep(1)
@@ -357,7 +346,6 @@ async def test_a_one_time_actor_that_asks_itself_is_a_deadlock(
     system: ActorSystem, overlapping: Any
 ) -> None:
     class Narcissus(Once):
-        @override
         @handler(Job)
         async def job(self, message: Job) -> Any:
             front: Any = message.n
@@ -380,7 +368,6 @@ async def test_a_name_is_free_again_after_a_policy_stopped_its_actor(system: Act
 
 async def test_a_policy_stops_the_children_too(system: ActorSystem) -> None:
     class Parent(Once):
-        @override
         async def on_started(self) -> None:
             self.child = await self.context.spawn(Worker, "child")
 

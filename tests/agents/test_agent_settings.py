@@ -6,7 +6,6 @@ import asyncio
 from typing import Any, Generic, TypeVar
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -26,7 +25,6 @@ T = TypeVar("T")
 class Careful(AgentActor[str, str]):
     """Takes a second, and fails if it is asked to."""
 
-    @override
     async def execute(self, input: str) -> str:
         await asyncio.sleep(1)
         if input == "fail":
@@ -37,11 +35,9 @@ class Careful(AgentActor[str, str]):
 class Lenient(Actor[str]):
     """Has an agent that may be restarted once."""
 
-    @override
     def supervisor_strategy(self) -> SupervisorStrategy:
         return OneForOneStrategy(max_restarts=1, within_seconds=60)
 
-    @override
     async def on_receive(self, message: str) -> ActorRef[Assignment[str, str]]:
         return await self.context.spawn(Careful, message)
 
@@ -117,7 +113,6 @@ async def test_the_limit_of_an_agents_tasks_may_be_a_property_and_its_error_name
 ) -> None:
     class Hasty(Careful):
         @property
-        @override
         def time_limit(self) -> float:  # type: ignore[override]  # pyright: ignore[reportIncompatibleVariableOverride]
             return 0.5
 

@@ -10,7 +10,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -41,7 +40,6 @@ def _fresh_log() -> None:
 class Upper(AgentActor[str, str]):
     """Answers at once."""
 
-    @override
     async def execute(self, input: str) -> str:
         return input.upper()
 
@@ -49,7 +47,6 @@ class Upper(AgentActor[str, str]):
 class Words(AgentActor[str, list[str]]):
     """Yields its words."""
 
-    @override
     async def execute(self, input: str) -> AsyncIterator[str]:
         try:
             for word in input.split():
@@ -62,7 +59,6 @@ class Words(AgentActor[str, list[str]]):
 class Slow(AgentActor[float, float]):
     """Sleeps, and logs how that ended."""
 
-    @override
     async def execute(self, input: float) -> float:
         try:
             await asyncio.sleep(input)
@@ -76,7 +72,6 @@ class Slow(AgentActor[float, float]):
 class Bad(AgentActor[str, str]):
     """Fails."""
 
-    @override
     async def execute(self, input: str) -> str:
         raise ValueError(input)
 
@@ -84,7 +79,6 @@ class Bad(AgentActor[str, str]):
 class Doubling(AgentActor[int, int]):
     """A program."""
 
-    @override
     @program
     def execute(self, input: int) -> Do[int]:
         yield from free_sleep(1)
@@ -94,7 +88,6 @@ class Doubling(AgentActor[int, int]):
 class Plain(AgentActor[int, int]):
     """No coroutine."""
 
-    @override
     def execute(self, input: int) -> Program[int]:
         return pure(input + 1)
 
@@ -137,7 +130,6 @@ class Counting(AgentActor[str, int]):
 
     tasks = 0
 
-    @override
     async def execute(self, input: str) -> int:
         self.tasks += 1
         if input == "fail":
@@ -223,7 +215,6 @@ async def test_an_agent_handles_other_messages_too_and_names_what_it_takes(
 
 async def test_a_plain_generator_is_no_output(system: ActorSystem) -> None:
     class Forgetful(AgentActor[int, Any]):
-        @override
         def execute(self, input: int) -> Any:
             yield from free_sleep(input)
 
@@ -246,7 +237,6 @@ class Editor(AgentActor[str, list[str]]):
     def __init__(self, friend: ActorRef[Any] | None = None) -> None:
         self.friend: Any = friend
 
-    @override
     async def execute(self, input: str) -> list[str]:
         await self.emit_progress("begins")
         first = await self.context.ask(Upper, Task(input))
@@ -260,7 +250,6 @@ class Editor(AgentActor[str, list[str]]):
 class Spreads(AgentActor[Callable[[], Any], Any]):
     """Gives plain texts to whomever a function makes."""
 
-    @override
     async def execute(self, input: Callable[[], Any]) -> Any:
         return await self.context.traverse(["a", "b"], input)
 
@@ -308,7 +297,6 @@ class Relay(Actor[str]):
     def __init__(self, agent: ActorRef[Any]) -> None:
         self.agent = agent
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         return await self.agent.ask(message)
 
@@ -335,7 +323,6 @@ class Friend(AgentActor[str, str]):
     def __init__(self, other: ActorRef[Assignment[str, str]]) -> None:
         self.other = other
 
-    @override
     async def execute(self, input: str) -> str:
         return input
 
@@ -351,7 +338,6 @@ class Asker(AgentActor[str, str]):
         self.friend = friend
         self.somebody = somebody
 
-    @override
     async def execute(self, input: str) -> str:
         await self.friend.ask(Task(input))
         await self.somebody()
@@ -385,7 +371,6 @@ def test_what_an_agent_does_after_a_task_does_not_belong_to_the_task(world: Worl
 class Together(AgentActor[str, list[str]]):
     """Asks from tasks of its own."""
 
-    @override
     async def execute(self, input: str) -> list[str]:
         async def one(word: str) -> str:
             await self.emit_progress(word)
@@ -437,7 +422,6 @@ async def test_a_run_raises_what_the_agent_raised_after_its_events(system: Actor
 class First(AgentActor[str, str]):
     """Takes the first word of none."""
 
-    @override
     async def execute(self, input: str) -> str:
         async def words() -> AsyncIterator[str]:
             for word in input.split():
@@ -457,7 +441,6 @@ async def test_a_stop_async_iteration_of_an_agent_is_no_good_end_of_its_run(
 class Boss(AgentActor[float, float]):
     """Waits for another."""
 
-    @override
     async def execute(self, input: float) -> float:
         return (await self.context.ask(Slow, Task(input))).output
 
@@ -608,11 +591,9 @@ async def test_a_run_that_takes_too_long_is_interrupted(system: ActorSystem) -> 
 class SlowStart(AgentActor[float, float]):
     """Is not ready for long."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(1000)
 
-    @override
     async def execute(self, input: float) -> float:
         return input
 
@@ -620,7 +601,6 @@ class SlowStart(AgentActor[float, float]):
 class Leaver(AgentActor[float, float]):
     """Answers while a child of its own is still at work."""
 
-    @override
     async def execute(self, input: float) -> float:
         slow = await self.context.spawn(Slow)
         with pytest.raises(AskTimeout):
@@ -668,11 +648,9 @@ async def test_whoever_is_cancelled_leaves_nothing_of_an_ending_run(system: Acto
 class Tidy(AgentActor[float, float]):
     """Takes its time to tidy up."""
 
-    @override
     async def execute(self, input: float) -> float:
         return input
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(10)
         log.append("tidy")
@@ -742,7 +720,6 @@ async def test_leaving_a_streamed_task_stops_the_producer(system: ActorSystem) -
 class Teller(AgentActor[int, None]):
     """Has much to tell, and lets others help."""
 
-    @override
     async def execute(self, input: int) -> None:
         await self.context.traverse([0] * input, Chatter)
 
@@ -750,7 +727,6 @@ class Teller(AgentActor[int, None]):
 class Chatter(AgentActor[int, None]):
     """Tells a hundred things."""
 
-    @override
     async def execute(self, input: int) -> None:
         for n in range(100):
             await self.emit_progress(n)
@@ -769,7 +745,6 @@ async def test_many_who_tell_wait_for_one_who_reads(system: ActorSystem) -> None
 
 def test_the_events_of_a_stream_inside_go_to_both_who_follow(world: World) -> None:
     class Reader(AgentActor[str, list[str]]):
-        @override
         async def execute(self, input: str) -> list[str]:
             found: list[str] = []
             async for item in self.context.stream(Words, Task(input)):
@@ -794,7 +769,6 @@ def test_the_events_of_a_stream_inside_go_to_both_who_follow(world: World) -> No
 class Hasty(AgentActor[str, None]):
     """Leaves a streamed task, and ends at once."""
 
-    @override
     async def execute(self, input: str) -> None:
         if input == "new":
             async for item in self.context.stream(Boss, Task(1000.0)):
@@ -834,7 +808,6 @@ def test_a_task_whose_stream_was_left_has_an_end_too(world: World, how: str) -> 
 class SlowChatter(AgentActor[int, None]):
     """Has nothing to tell for long, and then much."""
 
-    @override
     async def execute(self, input: int) -> None:
         await asyncio.sleep(10)
         for n in range(input):
@@ -846,7 +819,6 @@ async def test_what_a_run_has_left_at_work_is_followed_to_its_end(
     system: ActorSystem, fails: bool
 ) -> None:
     class Impatient(AgentActor[int, None]):
-        @override
         async def execute(self, input: int) -> None:
             chatter = await self.context.spawn(SlowChatter)
             with pytest.raises(AskTimeout):
@@ -868,7 +840,6 @@ async def test_what_a_run_has_left_at_work_is_followed_to_its_end(
 class Afterthought(AgentActor[int, int]):
     """Has more to tell when it has answered."""
 
-    @override
     async def execute(self, input: int) -> int:
         async def later() -> None:
             await asyncio.sleep(1)
@@ -881,7 +852,6 @@ class Afterthought(AgentActor[int, int]):
 
 def test_nothing_is_told_of_a_task_after_its_end(world: World) -> None:
     class Asker(AgentActor[int, None]):
-        @override
         async def execute(self, input: int) -> None:
             agent = await self.context.spawn(Afterthought)
             await agent.ask(Task(input))
@@ -900,7 +870,6 @@ async def test_an_agent_tries_again_and_not_for_ever(system: ActorSystem) -> Non
         time_limit = 10.0
         left = 2
 
-        @override
         async def execute(self, input: str) -> str:
             log.append(asyncio.get_running_loop().time())
             if self.left == 1:
@@ -967,7 +936,6 @@ async def test_a_program_asks_an_agent_like_any_actor(system: ActorSystem) -> No
 class Gate(AgentActor[int, int]):
     """Ends with many others."""
 
-    @override
     async def execute(self, input: int) -> int:
         await asyncio.sleep(1)
         return input
@@ -976,7 +944,6 @@ class Gate(AgentActor[int, int]):
 class Crowd(AgentActor[int, int]):
     """Has many agents that end together."""
 
-    @override
     async def execute(self, input: int) -> int:
         return len(await self.context.traverse(range(input), Gate))
 
@@ -984,7 +951,7 @@ class Crowd(AgentActor[int, int]):
 @pytest.mark.parametrize("credits", [1, 7])
 async def test_agents_that_end_together_all_find_room_for_their_events(
     system: ActorSystem,
-    credits: int,  # noqa: A002 - the field's word
+    credits: int,
 ) -> None:
     run = AgentSystem(system).run(Crowd, 20, credits=credits)
     ends = [event async for event in run if event.type == "task_completed"]
@@ -1039,7 +1006,6 @@ async def test_everybody_who_awaits_a_run_hears_what_it_raised(system: ActorSyst
 class Lingering(Bad):
     """Fails, and takes its time to end."""
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(10)
 

@@ -9,7 +9,6 @@ from contextlib import suppress
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -25,7 +24,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 class Slow(AgentActor[float, float]):
     """Sleeps."""
 
-    @override
     async def execute(self, input: float) -> float:
         await asyncio.sleep(input)
         return input
@@ -36,13 +34,11 @@ class Impatient(AgentActor[list[str], None]):
 
     log: list[str]
 
-    @override
     async def execute(self, input: list[str]) -> None:
         self.log = input
         slow = await self.context.spawn(Slow, "slow")
         await slow.ask(Task(100.0), timeout=1)
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         self.log.append("ended well")
@@ -51,7 +47,6 @@ class Impatient(AgentActor[list[str], None]):
 class Streaming(AgentActor[list[str], None]):
     """Takes what an impatient one tells."""
 
-    @override
     async def execute(self, input: list[str]) -> None:
         async for _ in self.context.stream(Impatient, Task(input)):
             pass
@@ -90,7 +85,6 @@ async def test_a_task_that_was_told_to_be_completed_has_its_result(
 class Wrapping(AgentActor[str, str]):
     """Says why it fails."""
 
-    @override
     async def execute(self, input: str) -> str:
         raise ValueError(input) from KeyError("cause")
 
@@ -127,7 +121,6 @@ async def test_whoever_iterates_in_vain_does_not_stop_a_run_that_is_awaited(
 class Echo(Actor[Any]):
     """Is no agent."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         return message
 
@@ -162,7 +155,6 @@ def test_a_run_that_no_loop_can_begin_was_wanted_all_the_same() -> None:
 class Hurried(AgentActor[ActorRef[Assignment[float, float]], None]):
     """Asks another, and does not wait for the answer."""
 
-    @override
     async def execute(self, input: ActorRef[Assignment[float, float]]) -> None:
         with suppress(AskTimeout):
             await input.ask(Task(10.0), timeout=1)

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 from effactor import errors, flow
 from effactor.errors import ActorNotFound, AskTimeout, Deadlock, NameTaken, Timeout
@@ -28,7 +27,6 @@ class Pay:
 
 
 class Unspeakable:
-    @override
     def __repr__(self) -> str:
         raise RuntimeError
 

@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
-from typing_extensions import override
 from worlds import WORLDS, marks_of
 
 from effactor.actors._actor import Actor
@@ -77,7 +76,6 @@ class Clerk(Actor[Order]):
         self.seconds = seconds
         self.fails = fails
 
-    @override
     def subscriptions(self) -> Iterable[Subscription[Any]]:
         return [billing]
 
@@ -257,7 +255,6 @@ def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: An
     log: list[Any] = []
 
     class Mortal(Clerk):
-        @override
         @handler
         async def handle(self, order: Order) -> None:
             log.append(order.number)
@@ -329,11 +326,9 @@ def test_a_database_can_refuse_who_has_lost_its_lease(run: Any) -> None:
     class Writer(Actor[Order]):
         seconds = 100.0
 
-        @override
         def subscriptions(self) -> Iterable[Subscription[Any]]:
             return [billing]
 
-        @override
         async def on_receive(self, message: Order) -> None:
             seconds, Writer.seconds = Writer.seconds, 0
             await asyncio.sleep(seconds)
@@ -373,7 +368,6 @@ def test_a_pool_takes_no_more_messages_than_it_has_workers(run: Any) -> None:
     many = topic("many", Order, key=lambda order: order.number, partitions=10)
 
     class Worker(Clerk):
-        @override
         def subscriptions(self) -> Iterable[Subscription[Any]]:
             return [Subscription(many, group="billing", lease=60)]
 
@@ -392,7 +386,6 @@ def test_a_short_lease_is_the_handlers_alone(run: Any) -> None:
 
     class Uneven(Clerk):
         @handler
-        @override
         async def handle(self, order: Order) -> None:
             self.seconds = 4.96 if order.number % 2 else 0.04
             await super().handle(order)

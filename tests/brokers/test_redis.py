@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor import streams
@@ -292,11 +291,9 @@ def test_a_server_that_has_lost_data_uses_no_id_again() -> None:
     ids: list[str] = []
 
     class Clerk(Actor[Order]):
-        @override
         def subscriptions(self) -> list[Subscription[Any]]:
             return [billing]
 
-        @override
         def on_receive(self, message: Order) -> None:
             ids.append(self.context.message.id)
 
@@ -387,7 +384,6 @@ def test_a_broker_that_no_system_uses_has_no_connection() -> None:
 
 def test_an_ask_after_a_failed_start_gets_its_reply() -> None:
     class Clerk(Actor[int]):
-        @override
         def on_receive(self, message: int) -> int:
             return message
 

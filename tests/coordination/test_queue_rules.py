@@ -6,7 +6,6 @@ from typing import Any
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
-from typing_extensions import override
 
 from effactor.coordination._queue_rules import Entry, QueueRules
 
@@ -173,7 +172,6 @@ class Queues(RuleBasedStateMachine):
         if self.capacity is not None:
             assert len(self.tested.items) <= self.capacity + self.restored
 
-    @override
     def teardown(self) -> None:
         order = [self.tested.take().item for _ in range(len(self.tested.items))]
         assert order == [item for _, item in self.items]

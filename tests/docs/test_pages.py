@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from races import never_many
-from typing_extensions import override
 
 from effactor_interpreters.simulation.exploration.explore import explore
 
@@ -75,7 +74,6 @@ in_each_width = pytest.mark.parametrize("width", [375, 1280])
 class QuietHandler(SimpleHTTPRequestHandler):
     """Serves files, and writes no log."""
 
-    @override
     def log_message(self, format: str, *args: Any) -> None: ...
 
 

@@ -6,7 +6,6 @@ import functools
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.agents._agent import AgentActor
 from effactor.agents._task import Task, TaskResult
@@ -21,7 +20,6 @@ from effactor_interpreters.dry_run.interpreter import dry_run
 class Count(AgentActor[str, int]):
     """Must not be asked."""
 
-    @override
     async def execute(self, input: str) -> int:
         raise AssertionError
 

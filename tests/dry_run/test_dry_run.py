@@ -10,7 +10,6 @@ from uuid import UUID
 
 import pytest
 from returns.result import Failure, Success
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._message import Message
@@ -406,7 +405,6 @@ class Put(Message[list[str]]):
 class Cart(Actor[Put]):
     """A virtual actor."""
 
-    @override
     def on_receive(self, message: Put) -> list[str]:
         raise AssertionError
 

@@ -7,8 +7,6 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from typing_extensions import override
-
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._mailboxes import MemoryMailbox
@@ -129,7 +127,6 @@ class Durable(Account):
         self.value = disk.get("value", 0)
 
     @handler
-    @override
     def add(self, message: Add) -> int:
         super().add(message)
         self.disk["value"] = self.value

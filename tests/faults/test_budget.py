@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from faults.programs import Account, Add, Get, Teller, moving, telling
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -293,11 +292,9 @@ def test_on_started_runs_before_the_mail_of_one_who_comes_back() -> None:
     log: list[str] = []
 
     class Careful(Actor[str]):
-        @override
         async def on_started(self) -> None:
             log.append("started")
 
-        @override
         async def on_stopped(self) -> None:
             log.append("stopped")
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -176,7 +175,6 @@ def test_what_comes_each_second_does_so_by_the_clock_of_its_actor(drift: float) 
 @pytest.mark.parametrize("drift", DRIFTS)
 def test_an_idle_actor_stops_by_its_own_clock(drift: float) -> None:
     class Idle(Sleeper):
-        @override
         def stop_policy(self) -> Any:
             return AfterIdle(10.0)
 

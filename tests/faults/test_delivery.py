@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -24,7 +23,6 @@ class Log(Actor[str]):
     def __init__(self) -> None:
         self.seen = ""
 
-    @override
     def on_receive(self, message: str) -> None:
         self.seen += message
 

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from faults.programs import Account, Add
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import SendOptions
@@ -44,7 +43,6 @@ class Log(Actor[str]):
     def __init__(self) -> None:
         self.seen = ""
 
-    @override
     def on_receive(self, message: str) -> str:
         self.seen += message
         return self.seen

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -154,7 +153,6 @@ def test_a_notice_waits_only_where_the_hosts_are_apart() -> None:
 @pytest.mark.parametrize("faults", [Faults(crash=True), Faults(restart=True)], ids=str)
 def test_nobody_crashes_while_starting_which_would_fail_the_scenario(faults: Faults) -> None:
     class Slow(Log):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
 

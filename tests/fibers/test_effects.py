@@ -10,7 +10,6 @@ from typing import Any, Protocol, runtime_checkable
 
 import pytest
 from returns.result import Failure, Result, Success
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -243,7 +242,6 @@ class Memory(Database):
     def __init__(self, count: int = 0) -> None:
         self.count = count
 
-    @override
     def rows(self) -> int:
         return self.count
 
@@ -335,7 +333,6 @@ def test_a_protocol_is_provided_by_its_name_or_checked_at_run_time(world: World)
 class Letters(Mailer):
     """Says itself that it is a mailer."""
 
-    @override
     def send(self, to: str) -> str:
         return to
 

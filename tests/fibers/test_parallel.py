@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.actors._actor import Actor
@@ -354,7 +353,6 @@ def test_all_of_a_quorum_may_be_needed(world: World) -> None:
 class Exhausted(Actor[str]):
     """Finds no memory."""
 
-    @override
     def on_receive(self, message: str) -> None:
         raise MemoryError(message)
 
@@ -823,7 +821,6 @@ class Partner(Actor[str]):
 class InBranch(Partner):
     """Asks within a race, so that it does not wait for that alone."""
 
-    @override
     def ask_other(self) -> Program[Any, Any]:
         return race(super().ask_other(), free_sleep(5).then(pure("gave up")))
 

@@ -12,7 +12,6 @@ from uuid import UUID
 
 import pytest
 from returns.result import Failure, Success
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -323,7 +322,6 @@ class RunsLong(Actor[str]):
 class AwaitsLong(RunsLong):
     """The same, run by an `async def` handler."""
 
-    @override
     @handler
     async def run(self, message: str) -> str:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         return await self.context.run_free(super().run(message))
@@ -398,7 +396,6 @@ def test_an_interrupted_ask_in_the_mailbox_is_never_handled(world: World) -> Non
         notes = await system.spawn(Notes)
 
         class Busy(Actor[str]):
-            @override
             async def on_receive(self, message: str) -> None:
                 await asyncio.sleep(10)
                 log.append(message)

@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.actors._actor import Actor
@@ -567,7 +566,6 @@ class Relay(Actor[Pass]):
 class AsyncRelay(Relay):
     """The same from an `async def` handler that returns the program."""
 
-    @override
     @handler
     async def go(self, message: Pass) -> Any:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(0)

@@ -9,7 +9,6 @@ from typing import Annotated, Any, Literal, NewType, Protocol, TypedDict, TypeVa
 import pytest
 from flows import flows
 from hypothesis import given
-from typing_extensions import override
 
 from effactor.agents._agent import AgentActor
 from effactor.flow._checking import check
@@ -161,7 +160,6 @@ class Closable(Protocol):
 class Unasked(type):
     """A class of classes that do not say what is one of them."""
 
-    @override
     def __subclasscheck__(cls, subclass: type) -> bool:
         raise TypeError
 

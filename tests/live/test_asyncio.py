@@ -9,7 +9,6 @@ from typing import Any
 
 import anyio
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -25,7 +24,6 @@ variable: contextvars.ContextVar[str] = contextvars.ContextVar("variable", defau
 class Runs(Actor):
     """Runs any coroutine function in its handler, with itself as the argument."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         return await message(self)
 
@@ -219,7 +217,6 @@ async def test_a_system_serves_many_tasks_fairly() -> None:
             await asyncio.sleep(0)
 
     class Quick(Actor):
-        @override
         def on_receive(self, message: int) -> int:
             return message
 
@@ -247,7 +244,6 @@ async def test_asks_that_wait_for_the_next_slice_take_no_turns_in_this_one() -> 
             return message
 
     class Boss(Actor):
-        @override
         async def on_receive(self, message: int) -> Any:
             return await self.context.traverse(range(message), Slow)
 
@@ -272,7 +268,6 @@ async def test_messages_begin_with_the_variables_of_the_start_whenever_the_slice
     is_pool: bool,
 ) -> None:
     class Api(Actor[str]):
-        @override
         def on_receive(self, message: str) -> str:
             found = variable.get()
             variable.set(message)
@@ -293,7 +288,6 @@ async def test_self_tells_do_not_starve_the_loop() -> None:
     class Restless(Actor):
         count = 0
 
-        @override
         def on_receive(self, message: int) -> None:
             self.count += 1
             self.context.self_ref.tell_nowait(message)
@@ -311,7 +305,6 @@ async def test_an_idle_actor_answers_on_the_askers_stack() -> None:
     """The fast path exists: no turn of the loop passes."""
 
     class Answers(Actor):
-        @override
         async def on_receive(self, message: int) -> int:
             return message
 
@@ -371,7 +364,6 @@ def test_a_bad_system_name_is_refused(name: Any) -> None:
 
 async def test_a_handler_that_exits_the_process_is_not_supervised() -> None:
     class Exits(Actor):
-        @override
         def on_receive(self, message: str) -> None:
             raise SystemExit(3)
 
@@ -389,7 +381,6 @@ async def test_a_program_without_waits_ends_with_its_actor_that_crashed() -> Non
     turns = 0
 
     class Busy(Actor):
-        @override
         def on_receive(self, message: str) -> Program[None]:
             def again(_: None) -> Program[None]:
                 nonlocal turns
@@ -399,11 +390,9 @@ async def test_a_program_without_waits_ends_with_its_actor_that_crashed() -> Non
             return pure(None).bind(again)
 
     class Exits(Actor):
-        @override
         async def on_started(self) -> None:
             await (await self.context.spawn(Busy)).tell("work")
 
-        @override
         def on_receive(self, message: str) -> None:
             raise SystemExit(3)
 

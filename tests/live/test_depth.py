@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -49,7 +48,6 @@ class Relay(Actor[Down]):
 class Below(AgentActor[int, int]):
     """Asks an agent below itself."""
 
-    @override
     async def execute(self, input: int) -> int:
         return input and 1 + (await self.context.ask(Below, Task(input - 1))).output
 

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -84,7 +83,6 @@ def test_messages_to_many_lost_actors_are_counted_together(
 class Late(Actor[str]):
     """Fails after a while."""
 
-    @override
     async def on_receive(self, message: str) -> None:
         await asyncio.sleep(2)
         raise ConnectionError(message)
@@ -188,7 +186,6 @@ def test_a_handler_that_holds_the_event_loop_is_named(
     clock = Clock()
 
     class Sums(Actor[int]):
-        @override
         async def on_receive(self, message: int) -> None:
             clock.now += message / 10
 

@@ -9,7 +9,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -180,7 +179,6 @@ def test_asks_that_came_before_their_actor_hung_are_not_kept_either() -> None:
 
 def test_a_virtual_actor_that_hangs_in_its_start_keeps_no_asks_that_ended() -> None:
     class Starts(Hangs):
-        @override
         async def on_started(self) -> None:
             await asyncio.Event().wait()
 

@@ -9,7 +9,6 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._virtual import RegistryStore, VirtualId
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
 
 
 class Echo(Actor[str]):
-    @override
     def on_receive(self, message: str) -> str:
         return message
 
@@ -189,7 +187,6 @@ def test_a_simulation_has_no_threads_for_it(tmp_path: Path) -> None:
 
 def test_a_store_must_have_all_three_methods() -> None:
     class Half(RegistryStore):
-        @override
         async def put(self, key: str) -> None: ...
 
     with pytest.raises(TypeError, match="abstract"):

@@ -8,7 +8,6 @@ import threading
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -29,7 +28,6 @@ class Clerk(Actor[str]):
         await asyncio.sleep(1)
         log.append(f"ended {message}")
 
-    @override
     def on_stopped(self) -> None:
         log.append("stopped")
 
@@ -127,7 +125,6 @@ def test_an_actor_whose_handler_hangs_in_a_thread_gets_its_on_stopped() -> None:
         def block(self, _: str) -> None:
             release.wait()
 
-        @override
         def on_stopped(self) -> None:
             log.append("stopped")
 

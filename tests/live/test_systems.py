@@ -10,7 +10,6 @@ import weakref
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
@@ -31,11 +30,9 @@ def _fresh_log() -> Iterator[None]:
 
 
 class Echo(Actor[str]):
-    @override
     def on_stopped(self) -> None:
         log.append("stopped")
 
-    @override
     async def on_receive(self, message: str) -> str:
         if message == "wait":
             try:

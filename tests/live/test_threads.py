@@ -13,7 +13,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -61,12 +60,10 @@ class Caller(Actor[Any]):
         finally:
             self.busy.release()
 
-    @override
     def on_receive(self, message: Any) -> Any:
         self.seen.append(message)
         return message
 
-    @override
     def on_stopped(self) -> None:
         assert self.busy.acquire(blocking=False)
         self.stopped = True
@@ -118,13 +115,11 @@ def test_what_stands_in_for_an_actor_that_failed_to_start_uses_no_thread() -> No
     used: list[Any] = []
 
     class Pool(ThreadPoolExecutor):
-        @override
         def submit(self, fn: Any, /, *args: Any, **kwargs: Any) -> Any:
             used.append(fn)
             return super().submit(fn, *args, **kwargs)
 
     class Once(Actor[str]):
-        @override
         def on_restart(self, error: BaseException) -> None:
             raise OSError("no database")
 
@@ -299,7 +294,6 @@ def test_many_producers_lose_nothing_and_each_keeps_its_order() -> None:
 def test_a_timeout_and_a_wrong_one() -> None:
     async def body(system: ActorSystem) -> Any:
         class Never(Actor[int]):
-            @override
             async def on_receive(self, message: int) -> None:
                 await asyncio.Event().wait()
 
@@ -323,7 +317,6 @@ def test_to_cancel_the_future_is_to_withdraw_the_ask() -> None:
         seen: list[int] = []
 
         class Slow(Actor[int]):
-            @override
             async def on_receive(self, message: int) -> None:
                 seen.append(message)
                 await go.wait()
@@ -355,7 +348,6 @@ def test_a_full_mailbox_is_the_asker_s_error_and_a_dead_letter_of_a_tell() -> No
         go = asyncio.Event()
 
         class Slow(Actor[int]):
-            @override
             async def on_receive(self, message: int) -> None:
                 begun.append(message)
                 await go.wait()
@@ -570,7 +562,6 @@ class Things:
         self.blocked = asyncio.ensure_future(self.busy.ask(Call(lambda _actor: self.go.wait())))
 
         class Forever(Actor[Any]):
-            @override
             async def on_receive(self, message: Any) -> Any:
                 yield 1
                 await asyncio.Event().wait()
@@ -667,7 +658,6 @@ def test_a_stream_of_events_that_a_thread_lets_go_ends_on_the_loop() -> None:
 
 def test_what_a_thread_tells_does_not_count_as_done_in_it() -> None:
     class Parent(Actor[Any]):
-        @override
         async def on_receive(self, message: Any) -> Any:
             self.context.schedule_once(3600.0, "x")
             return (await self.context.spawn(Caller)).name

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor.actors._actor import Actor
@@ -54,7 +53,6 @@ class Log(Middleware):
         self.name = name
         self.log = log
 
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         self.log.append(f"{self.name}> {message.word if isinstance(message, Say) else message}")
         try:
@@ -62,15 +60,12 @@ class Log(Middleware):
         finally:
             self.log.append(f"<{self.name}")
 
-    @override
     async def on_started(self, ref: ActorRef[Any]) -> None:
         self.log.append(f"{self.name} started")
 
-    @override
     async def on_stopped(self, ref: ActorRef[Any]) -> None:
         self.log.append(f"{self.name} stopped")
 
-    @override
     async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
         self.log.append(f"{self.name} restarts after {error!r}")
 
@@ -80,15 +75,12 @@ class Echo(Actor[Say | Break | Buy]):
         self.log = [] if log is None else log
         self.words: list[str] = []
 
-    @override
     async def on_started(self) -> None:
         self.log.append("started")
 
-    @override
     async def on_stopped(self) -> None:
         self.log.append("stopped")
 
-    @override
     async def on_restart(self, error: BaseException) -> None:
         self.log.append(f"restart after {error!r}")
 
@@ -120,7 +112,6 @@ async def test_messages_pass_from_the_first_to_the_last_and_replies_back(
 
 async def test_a_middleware_changes_messages_and_replies(system: ActorSystem) -> None:
     class Loud(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return [*await next_fn(ctx, Say(message.word.upper())), "!"]
 
@@ -133,7 +124,6 @@ async def test_a_middleware_changes_messages_and_replies(system: ActorSystem) ->
 
 async def test_a_middleware_replies_in_place_of_the_handler(system: ActorSystem) -> None:
     class Cached(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return ["cached"]
 
@@ -144,7 +134,6 @@ async def test_a_middleware_replies_in_place_of_the_handler(system: ActorSystem)
 class Gate(Middleware):
     """Drops what is not for everybody."""
 
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         if message == Say("secret"):
             ctx.drop("not here")
@@ -173,7 +162,6 @@ def test_the_context_says_whose_message_it_is_who_sent_it_and_how(world: World) 
     seen: list[tuple[Any, ...]] = []
 
     class Look(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             sender = None if ctx.sender is None else ctx.sender.path
             seen.append((ctx.actor_ref.path, sender, ctx.kind, ctx.deadline is not None))
@@ -207,7 +195,6 @@ def test_a_middleware_sees_what_the_handler_raises(world: World) -> None:
     log: list[str] = []
 
     class Look(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             try:
                 return await next_fn(ctx, message)
@@ -237,7 +224,6 @@ async def test_a_middleware_that_replies_to_a_failure_keeps_the_actor_going(
     log: list[str] = []
 
     class Forgiving(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             try:
                 return await next_fn(ctx, message)
@@ -253,7 +239,6 @@ async def test_what_a_middleware_raises_is_the_actors_own_failure(system: ActorS
     log: list[str] = []
 
     class Broken(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             if message == Say("break"):
                 raise OSError("middleware")
@@ -323,11 +308,9 @@ async def test_a_raising_on_started_fails_the_spawn_and_stops_those_before_it(
     log: list[str] = []
 
     class Refusing(Middleware):
-        @override
         async def on_started(self, ref: ActorRef[Any]) -> None:
             raise ConnectionError("no broker")
 
-        @override
         async def on_stopped(self, ref: ActorRef[Any]) -> None:
             log.append("never started")
 
@@ -346,7 +329,6 @@ def test_middleware_that_has_started_is_stopped_if_the_actor_does_not_start(worl
     log: list[str] = []
 
     class Stillborn(Echo):
-        @override
         async def on_started(self) -> None:
             raise ValueError("stillborn")
 
@@ -364,7 +346,6 @@ def test_a_raising_on_stopped_is_logged_and_the_rest_runs(
     log: list[str] = []
 
     class Clumsy(Middleware):
-        @override
         async def on_stopped(self, ref: ActorRef[Any]) -> None:
             raise ValueError("clumsy")
 
@@ -384,7 +365,6 @@ def test_a_raising_on_restart_fails_the_restart(world: World) -> None:
     log: list[str] = []
 
     class Clumsy(Log):
-        @override
         async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
             raise OSError("clumsy")
 
@@ -403,13 +383,11 @@ async def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(system: ActorSys
     log: list[str] = []
 
     class Patient(Middleware):
-        @override
         async def on_started(self, ref: ActorRef[Any]) -> None:
             ref.tell_nowait(Say("early"))
             await asyncio.sleep(2)
             log.append("ready")
 
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             log.append(message.word)
             return await next_fn(ctx, message)
@@ -426,7 +404,6 @@ async def test_a_middleware_that_asks_its_own_actor_is_a_deadlock_and_said_so(
     system: ActorSystem,
 ) -> None:
     class Selfish(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return await ctx.actor_ref.ask(message)
 
@@ -438,7 +415,6 @@ async def test_a_middleware_that_asks_its_own_actor_is_a_deadlock_and_said_so(
 @in_one_of_each
 async def test_a_context_of_ones_own_is_refused(system: ActorSystem) -> None:
     class Wrong(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             wrong: Any = object()
             return await next_fn(wrong, message)
@@ -457,7 +433,6 @@ async def test_a_wrong_call_of_the_rest_of_the_chain_says_how_to_call_it(
     system: ActorSystem, inner: int, given: str
 ) -> None:
     class Wrong(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             wrong: Any = next_fn
             return await wrong(message if given == "message" else ctx)
@@ -566,7 +541,6 @@ def test_a_call_of_the_rest_at_a_wrong_time_is_explained_and_nothing_overlaps(
     world: World, inner: int, call: Any
 ) -> None:
     class Wrong(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             if message.word == "most":
                 return await next_fn(ctx, message)
@@ -597,18 +571,15 @@ class Host(Actor[Any]):
     def __init__(self, strategy: OneForOneStrategy) -> None:
         self.strategy = strategy
 
-    @override
     def supervisor_strategy(self) -> OneForOneStrategy:
         return self.strategy
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         return await self.spawn(Busy, middlewares=message)
 
 
 def test_a_call_of_the_rest_after_the_end_reaches_no_handler(world: World) -> None:
     class Late(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             if message.word == "most":
                 return await next_fn(ctx, message)
@@ -649,12 +620,10 @@ async def test_what_a_decorated_hook_returns_must_be_awaitable(system: ActorSyst
         return decorate
 
     class Five(Middleware):
-        @override
         @returning(lambda: 5)
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any: ...
 
     class Object(Middleware):
-        @override
         @returning(Ready)
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any: ...
 
@@ -685,7 +654,6 @@ async def test_a_decorated_hook_may_return_what_is_awaited(system: ActorSystem) 
         return both
 
     class Doubling(Middleware):
-        @override
         @twice
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             return await next_fn(ctx, message)
@@ -721,7 +689,6 @@ async def test_a_message_set_aside_behind_middleware_comes_again(system: ActorSy
     seen: list[tuple[Any, bool]] = []
 
     class Wrap(Middleware):
-        @override
         async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
             reply = await next_fn(ctx, message)
             seen.append((message, ctx.stashed))
@@ -790,7 +757,6 @@ def test_a_failure_without_a_restart_tells_nobody_of_one(world: World) -> None:
     log: list[str] = []
 
     class Resumes(Actor[Say]):
-        @override
         def supervisor_strategy(self) -> OneForOneStrategy:
             return OneForOneStrategy(decider=lambda _: Directive.RESUME)
 

@@ -12,7 +12,6 @@ from opentelemetry import baggage, context
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -162,13 +161,11 @@ class Later(Actor[str]):
             return unstash_all()
         return message if self.is_open else stash()
 
-    @override
     def on_stopped(self) -> None:
         self.traced.tracer.start_span("stop").end()
 
 
 class Strict(Middleware):
-    @override
     async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
         return ctx.drop("no") if message == "bad" else await next_fn(ctx, message)
 

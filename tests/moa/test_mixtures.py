@@ -7,7 +7,6 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import in_one_world
 
 from effactor.agents._agent import AgentActor
@@ -23,7 +22,6 @@ from effactor_interpreters.simulation.scenario.run import simulate
 class Says(AgentActor[Any, str]):
     """Proposes what it got."""
 
-    @override
     async def execute(self, input: Any) -> str:
         if input.__class__ is Directed:
             return f"{input.input}, {input.directive}"
@@ -33,7 +31,6 @@ class Says(AgentActor[Any, str]):
 class Broken(AgentActor[Any, str]):
     """Fails."""
 
-    @override
     async def execute(self, input: Any) -> str:
         raise ValueError(input)
 
@@ -41,7 +38,6 @@ class Broken(AgentActor[Any, str]):
 class Hangs(AgentActor[Any, str]):
     """Never answers."""
 
-    @override
     async def execute(self, input: Any) -> str:
         await asyncio.Event().wait()
         raise AssertionError
@@ -50,7 +46,6 @@ class Hangs(AgentActor[Any, str]):
 class Steers(AgentActor[QuorumResult[str], LayerOutput[str]]):
     """Tells the next layer what went wrong."""
 
-    @override
     async def execute(self, input: QuorumResult[str]) -> LayerOutput[str]:
         failures = " and ".join(type(error).__name__ for error in input.failed)
         return LayerOutput("".join(input.succeeded), f"mind {failures}")
@@ -59,7 +54,6 @@ class Steers(AgentActor[QuorumResult[str], LayerOutput[str]]):
 class Joins(AgentActor[QuorumResult[str], str]):
     """Answers all proposals."""
 
-    @override
     async def execute(self, input: QuorumResult[str]) -> str:
         return "; ".join(input.succeeded)
 

@@ -6,7 +6,6 @@ import asyncio
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -35,7 +34,6 @@ class Worker(Actor[str]):
     def echo(self, message: str) -> str:
         return message
 
-    @override
     def on_stopped(self) -> None:
         log.append(f"{self.context.self_ref.name} stopped")
 
@@ -138,7 +136,6 @@ def test_a_cancelled_run_stops_what_its_scope_spawned(world: World) -> None:
 class Slow(Worker):
     """Takes its time to start."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(5)
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, new_prefix
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
@@ -317,7 +316,6 @@ async def test_without_a_broker_that_reaches_other_processes_the_way_out_is_name
 class Raiser(Actor[int]):
     """Raises the error of a number."""
 
-    @override
     def on_receive(self, message: int) -> None:
         raise ERRORS[message]
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -187,7 +186,6 @@ async def test_a_process_without_its_server_stops_its_virtual_actors(world: Worl
 
 def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -> None:
     class Slow(Clerk):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(30)
 

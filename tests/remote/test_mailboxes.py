@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from unittest.mock import ANY
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import SendOptions
@@ -38,7 +37,6 @@ class Worker(Actor[int | str]):
         self.log = log
         self.seconds = seconds
 
-    @override
     async def on_receive(self, message: int | str) -> str:
         self.log.append(("begins", message, self.context.message.headers.get("lease")))
         await asyncio.sleep(self.seconds)
@@ -262,7 +260,6 @@ def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
 
 def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
     class Reader(Actor[int]):
-        @override
         async def on_receive(self, message: int) -> None:
             envelope = self.context.message
             read.append((envelope.id, envelope.correlation_id, dict(envelope.headers)))
@@ -300,7 +297,6 @@ def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> 
 @pytest.mark.parametrize("maxlen", [1, 3])
 def test_to_wait_for_room_in_the_own_mailbox_is_a_deadlock(run: Run, maxlen: int) -> None:
     class Echo(Actor[int]):
-        @override
         async def on_receive(self, message: int) -> None:
             if message == 0:
                 await asyncio.sleep(0.01)
@@ -346,7 +342,6 @@ def test_a_tell_whose_sender_stops_waiting_for_room_is_withdrawn(run: Run, kind:
 
 def test_a_virtual_actor_is_refused(run: Run) -> None:
     class Cart(Actor[int]):
-        @override
         def on_receive(self, message: int) -> None:
             pass
 
@@ -361,7 +356,6 @@ def test_a_virtual_actor_is_refused(run: Run) -> None:
 
 def test_stashing_is_refused(run: Run) -> None:
     class Stasher(Actor[int]):
-        @override
         def on_receive(self, message: int) -> Any:
             return stash()
 
@@ -390,7 +384,6 @@ def test_repeats_are_left_out_by_their_ids(run: Run) -> None:
         handled: dict[str, Any] = {}
 
         class Ledger(Actor[int]):
-            @override
             async def on_receive(self, message: int) -> None:
                 handled[self.context.message.id] = message  # the commit of a transaction
                 await asyncio.sleep(10)  # and the process dies before the message is acknowledged

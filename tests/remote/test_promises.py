@@ -16,7 +16,6 @@ import killed_worker
 import pytest
 from killed_worker import Worker, numbers, send
 from redis_servers import RedisServer, VirtualTime
-from typing_extensions import override
 from worlds import ImpatientLoop
 
 from effactor.actors._actor import Actor
@@ -135,12 +134,10 @@ class Gated(Actor[int]):
         self.allowed = asyncio.Event()
         self.handled: asyncio.Queue[int] = asyncio.Queue()
 
-    @override
     def subscriptions(self) -> list[Subscription[int]]:
         group = "workers" if self.kind == "group" else None
         return [Subscription(numbers, group=group)] if self.kind in {"group", "topic"} else []
 
-    @override
     async def on_receive(self, message: int) -> None:
         await self.allowed.wait()
         self.handled.put_nowait(message)

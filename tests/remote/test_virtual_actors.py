@@ -9,7 +9,6 @@ from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor_interpreters.brokers.redis.broker import RedisBroker
@@ -30,11 +29,9 @@ class Cart(Actor[str]):
     def __init__(self) -> None:
         self.items: list[str] = []
 
-    @override
     async def on_started(self) -> None:
         Cart.made += 1
 
-    @override
     async def on_receive(self, message: str) -> list[str]:
         if message == "slow":
             await asyncio.sleep(1)

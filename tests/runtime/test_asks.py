@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 import attrs
 import pydantic
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -102,7 +101,6 @@ class Plain(Actor):
 class Coroutines(Plain):
     """The same handlers, `async def`; some wait."""
 
-    @override
     @handler
     async def add(self, message: Add) -> int:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         before = self.total
@@ -115,13 +113,11 @@ class Coroutines(Plain):
         self.total += message.n
         return self.total
 
-    @override
     @handler
     async def take(self, message: Take) -> int:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(0)
         return super().take(message)
 
-    @override
     @handler
     async def crash(self, message: Crash) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(0)
@@ -136,7 +132,6 @@ class Coroutines(Plain):
 class Programs(Plain):
     """The same handlers, returning programs."""
 
-    @override
     @handler
     def add(self, message: Add) -> Program[int]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         return pure(message.n).map(self._add)
@@ -146,7 +141,6 @@ class Programs(Plain):
         self.total += n
         return self.total
 
-    @override
     @handler
     @program
     def take(self, message: Take) -> Do[int, NoStock]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
@@ -155,7 +149,6 @@ class Programs(Plain):
         self.total -= message.n
         return self.total
 
-    @override
     @handler
     @program
     def crash(self, message: Crash) -> Do[None]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
@@ -492,7 +485,6 @@ class Shouted(Actor):
     def __init__(self) -> None:
         self.heard: list[Any] = []
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         self.heard.append(message)
         return message

@@ -12,7 +12,6 @@ from typing import Any, NoReturn
 
 import pytest
 from returns.result import Failure
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -83,7 +82,6 @@ class Worker(Actor[Any]):
 
 
 class DropAll(Middleware):
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         return ctx.drop("of no interest")
 
@@ -259,7 +257,6 @@ def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> N
         def __init__(self) -> None:
             made.append(self)
 
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
 
@@ -340,7 +337,6 @@ class Bulky(Message[Any]):
 
 
 class Slow(Actor[Bulky]):
-    @override
     async def on_receive(self, message: Any) -> None:
         await asyncio.sleep(1)
 

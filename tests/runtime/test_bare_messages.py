@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop, World
 
 from effactor.actors._actor import Actor
@@ -30,7 +29,6 @@ with_each = pytest.mark.parametrize("settings", SETTINGS.values(), ids=SETTINGS)
 
 
 class Slow(Actor[str]):
-    @override
     async def on_receive(self, message: str) -> None:
         await asyncio.sleep(30)
 
@@ -145,7 +143,6 @@ async def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(
         def __init__(self, to: ActorRef[Any] | None) -> None:
             self.to = to
 
-        @override
         async def on_receive(self, message: str) -> Any:
             if self.to is not None:
                 return await self.to.ask(message)
@@ -165,7 +162,6 @@ class Forwarding(Actor[str]):
         self.slow = slow
         self.ends = ends
 
-    @override
     async def on_receive(self, message: str) -> None:
         try:
             await self.slow.ask_nowait(message)
@@ -242,7 +238,6 @@ class Waking(Actor[str]):
     def __init__(self, wakes: asyncio.Event) -> None:
         self.wakes = wakes
 
-    @override
     async def on_receive(self, message: str) -> None:
         if message == "fail":
             raise OSError(message)
@@ -272,11 +267,9 @@ class Beating(Actor[str]):
         self.log = log
         self.task: asyncio.Task[None] | None = None
 
-    @override
     async def on_restart(self, error: BaseException) -> None:
         self.log.append("restarted")
 
-    @override
     async def on_receive(self, message: str) -> None:
         if message == "fail":
             raise OSError(message)
@@ -307,7 +300,6 @@ async def test_a_tell_on_another_loop_is_refused_and_not_delivered() -> None:
     heard: list[str] = []
 
     class Hears(Actor[str]):
-        @override
         def on_receive(self, message: str) -> None:
             heard.append(message)
 

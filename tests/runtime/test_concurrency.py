@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor import events
 from effactor.actors._actor import Actor
@@ -104,11 +103,9 @@ class Hub(Actor[Any]):
         self.number = sum(event == "made" for event in log.events) + 1
         log("made")
 
-    @override
     def on_started(self) -> None:
         self.log(f"started {self.number}")
 
-    @override
     def on_stopped(self) -> None:
         assert self.log.running == 0
         self.log(f"stopped {self.number}")
@@ -440,11 +437,9 @@ async def test_resume_leaves_the_instance_and_its_handlers_alone(system: ActorSy
     log = Log()
 
     class Parent(Actor[Run]):
-        @override
         def supervisor_strategy(self) -> OneForOneStrategy:
             return OneForOneStrategy(decider=lambda _error: Directive.RESUME)
 
-        @override
         async def on_started(self) -> None:
             self.hub = await self.spawn(lambda: Hub(log), "hub", reentrant=True)
 
@@ -748,7 +743,6 @@ def test_a_handler_must_not_join_its_own_actor(world: World) -> None:
 
 async def test_a_stop_policy_lets_the_other_handlers_end(system: ActorSystem) -> None:
     class Last(Hub):
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterMessage(Nap(0.0, "quick"))
 
@@ -783,7 +777,6 @@ starts = contextvars.ContextVar("starts", default=0)
 class Api(Actor[str]):
     """Says which user it finds, after how many starts, and leaves another one."""
 
-    @override
     def on_started(self) -> None:
         starts.set(starts.get() + 1)
 
@@ -1133,7 +1126,6 @@ def test_middleware_and_listeners_see_each_message(world: World) -> None:
         def __init__(self) -> None:
             self.seen: list[Any] = []
 
-        @override
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             self.seen.append(("in", message.name))
             answer = await next_fn(ctx, message)
@@ -1184,12 +1176,10 @@ def test_a_stream_of_replies_does_not_hold_up_other_handlers(world: World) -> No
 
 def test_a_saved_state_is_between_messages(world: World) -> None:
     class Saving(Hub):
-        @override
         def save_state(self) -> Any:
             assert self.log.running == 0
             return {"number": self.number}
 
-        @override
         def load_state(self, state: Any) -> None:
             assert self.log.running == 0
             self.number = state["number"]
@@ -1215,7 +1205,6 @@ def test_a_handler_that_tells_its_own_actor_for_ever_leaves_others_their_turn() 
     class Busy(Actor[int]):
         seen = 0
 
-        @override
         def on_receive(self, message: int) -> None:
             self.seen += 1
             if self.seen < 100_000:
@@ -1262,7 +1251,6 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
     class Routees(dict[Any, None]):
         looks = 0
 
-        @override
         def __iter__(self) -> Iterator[Any]:
             for each in super().__iter__():
                 self.looks += 1

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -44,7 +43,6 @@ class Clock(Actor[Any]):
 
     slow: float = 0
 
-    @override
     async def on_stopped(self) -> None:
         # The timers end before the actor does, and those set here with it.
         await asyncio.sleep(15)
@@ -56,7 +54,6 @@ class Clock(Actor[Any]):
         if self.slow:
             await asyncio.sleep(self.slow)
 
-    @override
     def on_receive(self, message: Any) -> Any:
         return message(self)
 
@@ -210,11 +207,9 @@ def test_a_tick_in_the_mailbox_of_an_actor_that_stops_is_a_dead_letter(world: Wo
 
 def test_a_failing_tick_is_supervised_like_any_message(world: World) -> None:
     class Fragile(Clock):
-        @override
         def on_started(self) -> None:
             self.context.every(10, Tick(1))
 
-        @override
         @handler
         async def tick(self, message: Tick) -> None:
             log.append(now())

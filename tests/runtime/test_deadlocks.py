@@ -10,7 +10,6 @@ import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -93,7 +92,6 @@ async def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(
     class Middle(Actor[str]):
         """Asks the end first, then, itself waited for, the one who waits for it."""
 
-        @override
         async def on_receive(self, message: str) -> str:
             system: ActorSystem = self.context.system
             await (await system.get_actor("/end")).ask("slowly")
@@ -104,13 +102,11 @@ async def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(
             return "not told"
 
     class Start(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             middle = await self.context.system.get_actor("/middle")
             return str(await middle.ask("go"))
 
     class End(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             import asyncio
 
@@ -130,13 +126,11 @@ def test_an_ask_under_a_timeout_of_asyncio_is_no_deadlock(
         request.applymarker(pytest.mark.xfail(reason=reason, strict=True))
 
     class Patient(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             other = await self.context.system.get_actor("/impatient")
             return str(await other.ask("back"))
 
     class Impatient(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             if message == "back":
                 return "answered"
@@ -187,7 +181,6 @@ class Asks(Actor[Any]):
         self.way = way
         self.timeout = timeout
 
-    @override
     async def on_receive(self, message: str) -> str:
         if message == "go":
             return str(await self.way(self, self.context.self_ref, self.timeout))

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor.actors._actor import Actor
@@ -158,7 +157,6 @@ async def test_it_reads_its_envelope_and_no_other_s(system: ActorSystem) -> None
 
 async def test_streams_and_stash_work_beside_threads(system: ActorSystem) -> None:
     class Shop(Blocking):
-        @override
         def on_receive(self, message: Any) -> Any:
             if message == "open":
                 self.open = True
@@ -175,7 +173,6 @@ async def test_streams_and_stash_work_beside_threads(system: ActorSystem) -> Non
 
 async def test_a_catch_all_runs_in_a_thread_too(system: ActorSystem) -> None:
     class All(Actor[Any]):
-        @override
         def on_receive(self, message: Any) -> Any:
             return message + 1
 
@@ -185,7 +182,6 @@ async def test_a_catch_all_runs_in_a_thread_too(system: ActorSystem) -> None:
 
 async def test_threads_of_one_actor_overlap_if_that_is_declared(system: ActorSystem) -> None:
     class Wide(Actor[Any], concurrency=2):
-        @override
         def on_receive(self, message: Any) -> Any:
             return message
 

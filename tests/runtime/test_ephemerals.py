@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -68,11 +67,9 @@ class Quick(Actor[Work]):
 class Slow(Quick):
     """Takes a second to start, and one to stop."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(1)
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         log.append("stopped")
@@ -81,7 +78,6 @@ class Slow(Quick):
 class Broken(Quick):
     """Fails to start."""
 
-    @override
     def on_started(self) -> None:
         raise LookupError("no start")
 
@@ -89,7 +85,6 @@ class Broken(Quick):
 class Runs(Actor[Any]):
     """Its handler is the program that it is sent."""
 
-    @override
     def on_receive(self, message: Any) -> Any:
         return message
 
@@ -136,7 +131,6 @@ def test_in_a_handler_it_is_a_child_of_that_actor(world: World, kind: type[Quick
 
 def test_one_that_has_ended_says_who_asked_it_to(world: World) -> None:
     class Known(Quick):
-        @override
         @handler
         async def work(self, message: Work) -> int:
             log.append(self.context.self_ref)
@@ -354,7 +348,6 @@ def test_one_that_stops_its_parent_interrupts_all_of_them(world: World) -> None:
 @pytest.mark.parametrize("how", ["ask", "sequence"])
 def test_a_handler_goes_on_when_the_one_that_stopped_it_has_ended(world: World, how: str) -> None:
     class Waits(Actor[None]):
-        @override
         async def on_receive(self, message: None) -> Any:
             try:
                 if how == "ask":

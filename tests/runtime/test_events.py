@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -128,7 +127,6 @@ async def test_every_message_ends_once(system: ActorSystem) -> None:
     """Each span has one Sent and one end, whatever becomes of the message."""
 
     class Drops(Middleware):
-        @override
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             ctx.drop("not today")
 
@@ -234,12 +232,10 @@ async def test_a_tell_that_would_wait_for_ever_ends_once(system: ActorSystem) ->
 
 async def test_an_actors_life_is_told_once(system: ActorSystem) -> None:
     class Waits(Worker):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
 
     class Fails(Worker):
-        @override
         def on_started(self) -> None:
             raise KeyError("start")
 

@@ -14,7 +14,6 @@ import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from typing_extensions import override
 from worlds import Live
 
 from effactor import programs as ops
@@ -104,11 +103,9 @@ class Cell(Actor[Put | Take | Relay | Crash]):
 class Slow(Cell):
     """Takes its time to start and to stop."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(1)
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
 

@@ -43,7 +43,7 @@ async def stubborn(naps: int) -> str:
 
 
 class Worker(Actor[Work]):
-    def on_stopped(self) -> None:  # type: ignore[explicit-override]
+    def on_stopped(self) -> None:
         log.append("stopped")
 
     @handler

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop, World, in_one_world
 
 from effactor import events
@@ -54,15 +53,12 @@ class Worker(Actor[Job]):
         self.count = 0
         log.append(f"{name} made")
 
-    @override
     def on_started(self) -> None:
         log.append(f"{self.name} started")
 
-    @override
     def on_stopped(self) -> None:
         log.append(f"{self.name} stopped")
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         log.append(f"{self.name} restarted after {error}")
 
@@ -94,17 +90,14 @@ class Worker(Actor[Job]):
 class AsyncWorker(Worker):
     """The same with hooks that wait."""
 
-    @override
     async def on_started(self) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(1)
         super().on_started()
 
-    @override
     async def on_stopped(self) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(1)
         super().on_stopped()
 
-    @override
     async def on_restart(self, error: BaseException) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         await asyncio.sleep(1)
         super().on_restart(error)
@@ -113,13 +106,11 @@ class AsyncWorker(Worker):
 class FreeWorker(Worker):
     """The same with hooks that are programs."""
 
-    @override
     @program
     def on_started(self) -> Do[None]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         yield from free_log("debug", "started")
         super().on_started()
 
-    @override
     @program
     def on_stopped(self) -> Do[None]:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         yield from free_log("debug", "stopped")
@@ -211,11 +202,9 @@ class Boss(Actor[Job]):
     def __init__(self, directive: Directive) -> None:
         self.directive = directive
 
-    @override
     def supervisor_strategy(self) -> OneForOneStrategy:
         return OneForOneStrategy(decider=lambda _error: self.directive)
 
-    @override
     async def on_started(self) -> None:
         self.child = await self.context.spawn(Worker, "child")
 
@@ -372,7 +361,6 @@ def test_looking_up_nobody_names_the_nearest(world: World) -> None:
 class FailsToStart(Actor):
     """Raises in `on_started`."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(1)
         raise OSError("no database")
@@ -500,7 +488,6 @@ async def test_a_cancelled_handler_completes_its_ask(system: ActorSystem) -> Non
 class Impatient(Actor):
     """Waits for what can only come after its own handler."""
 
-    @override
     async def on_receive(self, message: str) -> None:
         me = self.context.self_ref
         if message == "join":
@@ -536,7 +523,6 @@ async def test_a_plain_asker_is_not_cancelled_by_a_cancelled_handler(system: Act
 class StopsIterating(Actor):
     """A handler whose exception no coroutine can carry."""
 
-    @override
     def on_receive(self, message: str) -> Any:
         return next(iter(()))
 
@@ -544,7 +530,6 @@ class StopsIterating(Actor):
 class StopsIteratingLater(StopsIterating):
     """The same, `async def`."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         await asyncio.sleep(0)
         raise RuntimeError("async generator raised StopIteration")
@@ -553,7 +538,6 @@ class StopsIteratingLater(StopsIterating):
 class Exits(Actor):
     """A handler whose exception looks as if it were closed."""
 
-    @override
     def on_receive(self, message: str) -> Any:
         raise GeneratorExit
 
@@ -561,7 +545,6 @@ class Exits(Actor):
 class ExitsLater(Actor):
     """The same, `async def`."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         await asyncio.sleep(0.1)
         raise GeneratorExit
@@ -592,12 +575,10 @@ class ExitsFromHooks(Exits):
     def __init__(self, where: str) -> None:
         self.where = where
 
-    @override
     async def on_started(self) -> None:
         if self.where == "on_started":
             raise GeneratorExit
 
-    @override
     def on_stopped(self) -> None:
         log.append("on_stopped")
         raise GeneratorExit
@@ -616,7 +597,6 @@ async def test_a_hook_that_looks_closed_has_failed_and_no_more(system: ActorSyst
 class Promises(Actor[str]):
     """Returns what is not its reply yet."""
 
-    @override
     def on_receive(self, message: str) -> Any:
         loop = asyncio.get_running_loop()
         if message == "future":
@@ -639,7 +619,6 @@ class Promises(Actor[str]):
 class PromisesLater(Promises):
     """The same, `async def`."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         return super().on_receive(message)
 
@@ -664,7 +643,6 @@ async def test_a_handler_that_returns_a_future_replies_with_its_result(
 
 async def test_a_hook_that_is_an_async_generator_is_a_failed_start(system: ActorSystem) -> None:
     class Yields(Actor):
-        @override
         async def on_started(self) -> Any:
             yield 1
 
@@ -733,7 +711,6 @@ async def test_a_restart_needs_a_new_instance(system: ActorSystem) -> None:
 class BadBoss(Boss):
     """Its strategy fails."""
 
-    @override
     def supervisor_strategy(self) -> OneForOneStrategy:
         def decide(_error: BaseException) -> Directive:
             raise LookupError("no decision")
@@ -800,7 +777,6 @@ class NotAnException(BaseException):
 class Outrageous(Actor):
     """Raises what is no Exception, in every way."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         if message == "later":
             await asyncio.sleep(1)
@@ -832,7 +808,6 @@ async def test_what_is_no_exception_completes_its_ask_too(
 class Slow(Actor):
     """Takes five seconds to start, and half a second to leave."""
 
-    @override
     async def on_started(self) -> None:
         try:
             await asyncio.sleep(5)
@@ -841,11 +816,9 @@ class Slow(Actor):
             await asyncio.sleep(0.5)
             log.append("left")
 
-    @override
     async def on_stopped(self) -> None:
         log.append("stopped")
 
-    @override
     def on_receive(self, message: Any) -> Any:
         return message
 
@@ -853,7 +826,6 @@ class Slow(Actor):
 class Spawner(Actor):
     """Spawns for a second only: in a handler, or in its program."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         if message == "program":
             return free_spawn(Slow, "slow").timeout(1).attempt().map(lambda _: self.left())
@@ -920,11 +892,9 @@ class Clinging(Actor):
         if when == self.when and parent is not None:
             await parent.ask("anything")
 
-    @override
     async def on_started(self) -> None:
         await self.ask_parent("start")
 
-    @override
     async def on_stopped(self) -> None:
         await self.ask_parent("stop")
 
@@ -932,7 +902,6 @@ class Clinging(Actor):
 class Parent(Actor):
     """Starts such a child, and crashes on demand."""
 
-    @override
     async def on_receive(self, message: str) -> str:
         if message == "crash":
             raise ValueError(message)
@@ -977,7 +946,6 @@ class CountsItself(Actor):
     def __init__(self) -> None:
         type(self).made += 1
 
-    @override
     async def on_started(self) -> None:
         raise OSError("no database")
 
@@ -997,11 +965,9 @@ async def test_two_shutdowns_at_once_both_end_soon(system: ActorSystem) -> None:
 class EndsBadly(Actor):
     """Raises what is no Exception when it stops."""
 
-    @override
     def on_receive(self, message: str) -> str:
         return message
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         raise NotAnException("stopping")

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
-from typing_extensions import override
 from worlds import ImpatientLoop, World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -596,7 +595,6 @@ async def test_controls_come_before_the_mail(system: ActorSystem) -> None:
     """What a failed ask leaves to do, and an escalated failure, is done at once."""
 
     class Parent(Actor[Any]):
-        @override
         async def on_started(self) -> None:
             self.child = await self.context.run_free(
                 free_spawn(Worker, "child", mailbox=MemoryMailbox(5))
@@ -704,24 +702,20 @@ class Shelf(Inbox):
         self.refuses = False
         self.wake: Callable[[], None] = lambda: None
 
-    @override
     def put(self, item: Queued) -> None:
         if self.refuses:
             raise ConnectionError("out of reach")
         self.items.append(item)
 
-    @override
     def take(self) -> Queued | None:
         if self.fails:
             self.fails -= 1
             raise ConnectionError("out of reach")
         return self.items.popleft() if self.items else None
 
-    @override
     def __len__(self) -> int:
         return len(self.items)
 
-    @override
     def attach(self, wake: Callable[[], None]) -> None:
         self.wake = wake
 
@@ -740,7 +734,6 @@ class Shelves(Mailbox):
     def __init__(self, shelf: Shelf) -> None:
         self.shelf = shelf
 
-    @override
     def open(self) -> Inbox:
         return self.shelf
 
@@ -799,7 +792,6 @@ async def test_room_that_appears_by_itself_goes_to_who_has_waited_longest(
     class Elastic(Shelf):
         closed = True
 
-        @override
         def put(self, item: Queued) -> Any:
             return Full.WAIT if self.closed else super().put(item)
 
@@ -847,7 +839,6 @@ async def test_what_an_inbox_does_to_those_who_wait_for_room_they_learn(
 
         busy = True
 
-        @override
         def put(self, item: Queued) -> Any:
             if self.busy:
                 return Full.WAIT if self.items else self.items.append(item)
@@ -875,7 +866,6 @@ def test_an_inbox_that_cannot_be_closed_does_not_keep_its_actor_from_stopping(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Silent(Shelf):
-        @override
         def close(self) -> Any:
             raise OSError("closed")
 
@@ -894,7 +884,6 @@ async def test_mail_that_was_there_before_the_actor_waits_for_its_start(
     system: ActorSystem,
 ) -> None:
     class Late(Worker):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
             DONE.append("started")
@@ -911,7 +900,6 @@ async def test_mail_that_was_there_before_the_actor_waits_for_its_start(
 @in_one_world
 async def test_a_mailbox_that_opens_no_inbox_is_refused(system: ActorSystem) -> None:
     class Wrong(Mailbox):
-        @override
         def open(self) -> Any:
             return []
 

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -47,15 +46,12 @@ class Work(Message[Any, Refused]):
 class Worker(Actor[Work]):
     """Logs its life; it never has a second message."""
 
-    @override
     def on_started(self) -> None:
         log.append("started")
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         log.append("restarted")
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         log.append("stopped")
@@ -73,14 +69,12 @@ class Worker(Actor[Work]):
 class Starting(Actor[Work]):
     """Starts slowly."""
 
-    @override
     async def on_started(self) -> None:
         try:
             await asyncio.sleep(100)
         finally:
             log.append("gave up starting")
 
-    @override
     def on_stopped(self) -> None:
         log.append("stopped")
 
@@ -92,7 +86,6 @@ class Starting(Actor[Work]):
 class Broken(Worker):
     """Fails to start."""
 
-    @override
     def on_started(self) -> None:
         raise LookupError("no start")
 
@@ -118,7 +111,6 @@ def fail(n: int = 0, seconds: float = 0) -> Work:
 class Boss(Actor[Any]):
     """Does what the test says, as its handler."""
 
-    @override
     def on_receive(self, message: Any) -> Any:
         return message(self) if callable(message) else message
 
@@ -156,7 +148,6 @@ def test_an_ephemeral_child_lives_for_one_message(world: World) -> None:
         seen: list[str] = []
 
         class Sees(Worker):
-            @override
             @handler
             async def work(self, message: Work) -> Any:
                 seen.extend(parent.context.children)
@@ -202,7 +193,6 @@ def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
 
 def test_its_failure_does_not_touch_its_siblings(world: World) -> None:
     class Strict(Boss):
-        @override
         def supervisor_strategy(self) -> Any:
             return RestForOneStrategy()
 
@@ -304,7 +294,6 @@ def test_a_child_that_asks_its_waiting_parent_is_a_deadlock(world: World) -> Non
 
 def test_on_stopped_may_not_ask_a_child_any_more(world: World) -> None:
     class Late(Boss):
-        @override
         async def on_stopped(self) -> None:
             with pytest.raises(ActorStopped, match="cannot start new actors"):
                 await self.context.ask(Worker, Work())
@@ -597,7 +586,6 @@ class Quick(Actor[Work]):
 class SlowStart(Quick):
     """Starts slowly."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(1)
 
@@ -647,11 +635,9 @@ def test_a_crash_in_the_middle_leaves_nothing() -> None:
 class Late(Actor[Any]):
     """Starts and answers after long."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(100)
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         await asyncio.sleep(100)
         return message
@@ -660,7 +646,6 @@ class Late(Actor[Any]):
 class Uses(Actor[Any]):
     """Does what it is given."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         return await message(self.context)
 

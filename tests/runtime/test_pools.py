@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor import events
 from effactor.actors._actor import Actor
@@ -62,12 +61,10 @@ class Worker(Actor[Any]):
         log.events.append("made")
         self.busy = False
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(0.0)
         self.log.events.append(f"started {self.context.self_ref.path}")
 
-    @override
     async def on_stopped(self) -> None:
         assert not self.busy
         self.log.events.append(f"stopped {self.context.self_ref.path}")
@@ -262,11 +259,9 @@ def test_its_own_supervisor_restarts_a_pool(world: World) -> None:
             raise ValueError
 
     class Parent(Actor[Job]):
-        @override
         def supervisor_strategy(self) -> AllForOneStrategy:
             return AllForOneStrategy()
 
-        @override
         async def on_started(self) -> None:
             self.sibling = await self.spawn(Sibling, "sibling")
             self.pool = await self.spawn(pool(lambda: Worker(log), 2), "pool")
@@ -322,7 +317,6 @@ def test_what_a_pool_is_told_while_it_starts_is_handled_as_its_workers_need_it(
     log = Log()
 
     class Ending(Worker):
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterMessage("end")
 
@@ -346,7 +340,6 @@ def test_a_worker_that_fails_to_start_fails_the_spawn_and_leaves_nothing(world: 
     log = Log()
 
     class Lame(Worker):
-        @override
         async def on_started(self) -> None:
             await super().on_started()
             if self.log.events.count("made") == 3:
@@ -489,7 +482,6 @@ def test_a_stop_policy_of_the_workers_is_the_pool_s(world: World, policy: StopPo
     log = Log()
 
     class Once(Worker):
-        @override
         def stop_policy(self) -> StopPolicy:
             return policy
 
@@ -589,7 +581,6 @@ def test_wrong_arguments_are_refused(
 @pytest.mark.parametrize("how", [{"reentrant": True}, {"concurrency": 2}])
 def test_a_pool_s_workers_do_not_overlap_with_themselves(how: dict[str, Any]) -> None:
     class Wide(Actor[Job], reentrant=True):
-        @override
         def on_receive(self, message: Job) -> None: ...
 
     async def main() -> None:

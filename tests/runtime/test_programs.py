@@ -16,7 +16,6 @@ from importlib.resources import files
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 import effactor
@@ -212,7 +211,6 @@ class Caller(Actor[Any]):
     def __init__(self, whom: ActorRef[Any]) -> None:
         self.whom = whom
 
-    @override
     async def on_receive(self, message: str) -> Any:
         if message == "program":
             return (await self.context.run_free(free_ask(self.whom, Pass(None))))[0][0]
@@ -254,7 +252,6 @@ def test_w40_what_on_stopped_raises_is_logged(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Breaks(Counter):
-        @override
         def on_stopped(self) -> None:
             msg = "broken end"
             raise ValueError(msg)

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from returns.result import Failure
-from typing_extensions import override
 from worlds import ImpatientLoop, World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -49,11 +48,9 @@ class Worker(Actor[Job]):
 
     name = ""
 
-    @override
     def on_started(self) -> Any:
         self.name = self.context.self_ref.name
 
-    @override
     def on_stopped(self) -> Any:
         log.append(f"{self.name} stopped")
 
@@ -176,7 +173,6 @@ def test_after_current_ends_the_current_messages_and_refuses_the_queued(world: W
 
 def test_after_current_also_holds_for_children_at_once(world: World) -> None:
     class Parent(Worker):
-        @override
         async def on_started(self) -> None:
             super().on_started()
             await self.context.spawn(Worker, "child")
@@ -215,7 +211,6 @@ def test_now_interrupts_the_handlers(world: World) -> None:
 @pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
 def test_the_deadline_kills_in_every_mode(world: World, mode: ShutdownMode) -> None:
     class Slow(Worker):
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1e6)
 
@@ -245,7 +240,6 @@ async def test_without_a_timeout_it_waits_as_long_as_it_takes(system: ActorSyste
 class Saves(Actor[Any]):
     """Saves something in the store when it stops."""
 
-    @override
     async def on_started(self) -> None:
         if self.context.self_ref.name == "parent":
             for name in ("child 1", "child 2"):
@@ -255,7 +249,6 @@ class Saves(Actor[Any]):
     async def use(self, seconds: int) -> None:
         await asyncio.sleep(seconds)
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         await self.context.system.ask("/store", Job(self.context.self_ref.name))
@@ -324,7 +317,6 @@ def test_only_the_deadline_of_a_shutdown_interrupts_on_stopped(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Slow(Worker):
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(3 if self.name == "slow" else 1e6)
             log.append("saved")
@@ -666,7 +658,6 @@ def test_a_drain_ends_after_failures_and_waits_for_the_siblings_o9(world: World)
 
 async def test_what_is_set_aside_does_not_hold_up_a_drain(system: ActorSystem) -> None:
     class Stashes(Actor):
-        @override
         def on_receive(self, message: Any) -> Any:
             return stash()
 
@@ -698,7 +689,6 @@ def test_an_actor_that_is_left_behind_answers_the_ask_it_handles(world: World) -
 
 async def test_a_program_that_is_left_behind_answers_its_ask(system: ActorSystem) -> None:
     class Masked(Actor):
-        @override
         def on_receive(self, message: Any) -> Any:
             return free_sleep(1e6).uninterruptible()
 
@@ -735,7 +725,6 @@ class Unstartable(Actor):
         if how == "init":
             raise OSError("init")
 
-    @override
     async def on_started(self) -> None:
         await self.context.spawn(Worker, "child")
         raise OSError("started")
@@ -774,7 +763,6 @@ def test_a_drain_loses_nothing_and_always_ends() -> None:
     class Node(Actor):
         handled = 0
 
-        @override
         async def on_receive(self, message: Any) -> Any:
             Node.handled += 1
             hops, others = message

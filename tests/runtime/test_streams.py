@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from returns.maybe import Nothing, Some
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
@@ -659,7 +658,6 @@ async def test_the_stop_of_its_asker_stops_the_handler(system: ActorSystem) -> N
         def __init__(self, ref: ActorRef[Count | Ping]) -> None:
             self.ref = ref
 
-        @override
         async def on_receive(self, message: str) -> None:
             async for _ in self.ref.ask_stream(Count(10**6), credits=2):
                 await asyncio.sleep(1)
@@ -683,7 +681,6 @@ def test_the_crash_of_its_asker_stops_the_handler() -> None:
             replies = yield from free_ask_stream(self.ref, Count(10**6), credits=2)
             yield from replies.for_each(lambda _: free_sleep(1))
 
-        @override
         async def on_receive(self, message: str) -> Any:
             if message == "program":
                 return self.on_program()
@@ -1220,7 +1217,6 @@ async def test_middleware_stands_around_the_whole_stream(system: ActorSystem) ->
     log: list[str] = []
 
     class Around(Middleware):
-        @override
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             log.append("before")
             await next_fn(ctx, message)
@@ -1228,7 +1224,6 @@ async def test_middleware_stands_around_the_whole_stream(system: ActorSystem) ->
             return "whatever"  # no item: the items were the reply
 
     class Instead(Middleware):
-        @override
         async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
             return "instead"
 
@@ -1303,7 +1298,6 @@ class Child(Counter):
 
     ended = 0
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         Child.ended += 1
@@ -1334,7 +1328,6 @@ def test_a_child_streams_and_has_stopped_at_the_end(world: World) -> None:
 @pytest.mark.parametrize("kind", ["error", "declared", "timeout", "start"])
 def test_a_child_has_stopped_when_its_stream_fails(world: World, kind: str) -> None:
     class Stillborn(Child):
-        @override
         def on_started(self) -> None:
             raise KeyError("start")
 

@@ -11,7 +11,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -88,21 +87,17 @@ class Child(Actor[Any]):
         self.count = 0
         self.busy = False
 
-    @override
     def on_started(self) -> Any:
         log.append(f"{self.name} started")
 
-    @override
     def on_stopped(self) -> Any:
         assert not self.busy, "on_stopped beside a handler"
         log.append(f"{self.name} stopped")
 
-    @override
     def on_pre_restart(self, error: BaseException, message: Any) -> Any:
         assert not self.busy, "on_pre_restart beside a handler"
         log.append(f"{self.name} to be replaced")
 
-    @override
     def on_restart(self, error: BaseException) -> Any:
         log.append(f"{self.name} replaces")
 
@@ -143,18 +138,15 @@ class Boss(Actor[Any]):
         self.strategy = strategy
         self.names = tuple(names)
 
-    @override
     def supervisor_strategy(self) -> SupervisorStrategy | None:
         return self.strategy
 
-    @override
     async def on_started(self) -> None:
         log.append("boss started")
         for name in self.names:
             if name not in self.context.children:
                 await self.context.spawn(partial(Child, name), name)
 
-    @override
     def on_stopped(self) -> Any:
         log.append("boss stopped")
 
@@ -299,7 +291,6 @@ class HalfStarted(Boss):
 
     attempts: ClassVar[int] = 0
 
-    @override
     async def on_started(self) -> None:
         type(self).attempts += 1
         await super().on_started()
@@ -341,7 +332,6 @@ class Depends(Actor[str]):
 
     away = False
 
-    @override
     async def on_started(self) -> None:
         if Depends.away:
             raise OSError("no database")
@@ -354,7 +344,6 @@ class Depends(Actor[str]):
             raise ValueError(message)
         return message
 
-    @override
     def on_stopped(self) -> None:
         log.append("stopped")
 
@@ -420,13 +409,11 @@ class DependsWithChild(Depends):
 
     keep_children = True
 
-    @override
     async def on_started(self) -> None:
         if not self.context.children:
             await self.context.spawn(Depends, "child")
         await super().on_started()
 
-    @override
     def load_state(self, state: Any) -> None:
         log.append(state)
 
@@ -481,7 +468,6 @@ def test_an_actor_that_waits_for_its_next_message_is_at_rest() -> None:
 class SlowEnd(Child):
     """Takes five seconds to stop."""
 
-    @override
     async def on_stopped(self) -> None:
         log.append(f"{self.name} stopping")
         await asyncio.sleep(5)
@@ -538,11 +524,9 @@ def test_w40_what_a_hook_of_a_restart_raises_is_logged(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class BadEnd(Child):
-        @override
         def on_pre_restart(self, error: BaseException, message: Any) -> None:
             raise OSError("first")
 
-        @override
         def on_stopped(self) -> None:
             log.append(f"{self.name} stopped")
             raise OSError("second")
@@ -858,7 +842,6 @@ def test_siblings_that_wait_for_each_other_restart_too(world: World) -> None:
             return await other.ask(Sleep(3))
 
     class Pair(Boss):
-        @override
         async def on_started(self) -> None:
             await self.context.spawn(lambda: Child("a"), "a")
             await self.context.spawn(lambda: Asks("b"), "b")
@@ -885,23 +868,19 @@ def test_siblings_that_wait_for_each_other_restart_too(world: World) -> None:
 
 def test_hooks_of_a_restart_run_once_each_in_order_and_may_wait(world: World) -> None:
     class Slow(Child):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
             super().on_started()
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
             super().on_stopped()
 
-        @override
         @program
         def on_pre_restart(self, error: BaseException, message: Any) -> Do[None]:
             yield from free_sleep(1)
             log.append(f"{self.name} to be replaced: {error} while {message}")
 
-        @override
         async def on_restart(self, error: BaseException) -> None:
             await asyncio.sleep(1)
             log.append(f"{self.name} replaces: {error}")
@@ -963,7 +942,6 @@ def test_a_new_instance_does_not_fail_with_a_child_that_failed_under_the_last_on
     world: World,
 ) -> None:
     class Patient(Keeps):
-        @override
         async def on_started(self) -> None:
             log.append("boss started")
             if not self.context.children:
@@ -983,11 +961,9 @@ def test_a_new_instance_does_not_fail_with_a_child_that_failed_under_the_last_on
 
 def test_children_that_on_stopped_spawns_do_not_stand_in_the_way(world: World) -> None:
     class Last(Boss):
-        @override
         async def on_started(self) -> None:
             await self.context.spawn(Child, "a")
 
-        @override
         async def on_stopped(self) -> None:
             if not self.names:
                 return
@@ -1043,7 +1019,6 @@ class Now(Message[float]):
 class Timed(Child):
     """Knows the time."""
 
-    @override
     def on_started(self) -> None:
         super().on_started()
         self.began = asyncio.get_running_loop().time()
@@ -1278,19 +1253,15 @@ class Waits(Child):
         await asyncio.sleep(2)
         log.append(f"{self.name} {name} ends")
 
-    @override
     async def on_pre_restart(self, error: BaseException, message: Any) -> None:
         await self._hook("pre")
 
-    @override
     async def on_stopped(self) -> None:
         await self._hook("stop")
 
-    @override
     async def on_restart(self, error: BaseException) -> None:
         await self._hook("re")
 
-    @override
     async def on_started(self) -> None:
         await self._hook("start")
 
@@ -1325,7 +1296,6 @@ def test_a_stop_in_the_middle_of_a_restart_runs_each_hook_at_most_once(
 @pytest.mark.parametrize("moment", [1, 3, 5, 7])
 def test_a_second_stop_now_ends_even_the_hooks(world: World, moment: float) -> None:
     class Endless(Waits):
-        @override
         async def _hook(self, name: str) -> None:
             log.append(f"{self.name} {name} begins")
             await asyncio.sleep(1e9 if name != "start" or len(log) > 1 else 0)
@@ -1387,7 +1357,6 @@ def test_a_sibling_that_has_not_started_yet_is_left_alone(world: World) -> None:
 
 def test_a_sibling_that_has_not_started_yet_stops_with_the_others(world: World) -> None:
     class Grows(Boss):
-        @override
         async def on_started(self) -> None:
             a = await self.context.spawn(Child, "a")
             a.tell_nowait(Crash())
@@ -1429,24 +1398,20 @@ class Tracked(Child):
             self._expect("swapped while it acts", holds=cell.actor is self)
             self.acting[path] -= 1
 
-    @override
     async def on_started(self) -> None:
         self._expect("started twice", holds=self.name not in self.alive)
         await self._alone()
         self.alive.add(self.name)
 
-    @override
     async def on_stopped(self) -> None:
         self._expect("stopped, and was not started", holds=self.name in self.alive)
         self.alive.discard(self.name)
         await self._alone()
 
-    @override
     async def on_pre_restart(self, error: BaseException, message: Any) -> None:
         self._expect("replaced, and was not started", holds=self.name in self.alive)
         await self._alone()
 
-    @override
     async def on_restart(self, error: BaseException) -> None:
         self._expect("restarts, and has started", holds=self.name not in self.alive)
         await self._alone()
@@ -1483,7 +1448,6 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
     class Tree(Boss):
         keep_children = keeps
 
-        @override
         async def on_started(self) -> None:
             for name in ("a", "b", "c"):
                 if name not in self.context.children:
@@ -1527,7 +1491,6 @@ def test_messages_do_not_overtake_each_other_in_a_restart() -> None:
     class Slow(Child):
         seen: ClassVar[list[int]] = []
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(5)
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -47,7 +46,6 @@ class Act(Message[Any]):
 class Clock(Actor[Tick | Act]):
     """Logs when it hears a tick, in whole seconds."""
 
-    @override
     def on_stopped(self) -> Any:
         # Slower than the timers that end by then. The last one never fires, either.
         return free_sleep(15).then(schedule_once(1, ActorRef.at("/other"), Tick(99)))

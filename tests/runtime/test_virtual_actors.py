@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Never, cast
 
 import pytest
 from returns.maybe import Some
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -63,24 +62,20 @@ def _fresh() -> None:
 class Session(Actor[Any]):
     """Keeps what it was told, in a database between its instances."""
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return AfterIdle(seconds=5)
 
-    @override
     async def on_started(self) -> None:
         self.id = self.context.self_ref.name
         log.append(f"{self.id} starts")
         await asyncio.sleep(1)
         self.history = list(database.get(self.id, []))
 
-    @override
     async def on_receive(self, message: Any) -> list[Any]:
         self.history.append(message)
         await asyncio.sleep(0.01)
         return list(self.history)
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(1)
         database[self.id] = self.history
@@ -124,14 +119,12 @@ async def test_a_failing_on_started_fails_all_who_wait_and_the_next_message_trie
     class Fragile(Actor[str]):
         broken = True
 
-        @override
         async def on_started(self) -> None:
             log.append("try")
             await asyncio.sleep(1)
             if Fragile.broken:
                 raise ConnectionError("database")
 
-        @override
         def on_receive(self, message: str) -> str:
             return message
 
@@ -158,7 +151,6 @@ async def test_a_failing_constructor_is_raised_and_leaves_nothing(system: ActorS
         def __init__(self) -> None:
             raise LookupError
 
-        @override
         def on_receive(self, message: str) -> None: ...
 
     registry = VirtualActorRegistry(system)
@@ -180,11 +172,9 @@ async def test_a_constructor_that_fails_at_the_boundary_fails_the_mail_that_wait
             if Once.made > 1:
                 raise LookupError
 
-        @override
         async def on_receive(self, message: str) -> None:
             await asyncio.sleep(1)
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
@@ -212,7 +202,6 @@ async def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program
             return message.text
 
     class Front(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> str:
             asked = await registries[0].ask(Echo, "plain", Say(message))
             run = await self.context.run_free(registries[0].free_ask(Echo, "free", Say(message)))
@@ -237,7 +226,6 @@ async def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program
 
 async def test_a_program_gets_what_the_handler_raised_as_a_failure(system: ActorSystem) -> None:
     class Breaks(Actor[str]):
-        @override
         def on_receive(self, message: str) -> Never:
             raise LookupError(message)
 
@@ -296,15 +284,12 @@ async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
         def __init__(self) -> None:
             raise LookupError("no")
 
-        @override
         def on_receive(self, message: str) -> None: ...
 
     class NotStarting(Actor[str]):
-        @override
         async def on_started(self) -> None:
             raise LookupError("no")
 
-        @override
         def on_receive(self, message: str) -> None: ...
 
     registry = VirtualActorRegistry(system)
@@ -347,7 +332,6 @@ async def test_two_classes_may_use_the_same_id(system: ActorSystem) -> None:
 @pytest.mark.parametrize("id_", ["s1", "a b", "x#1", ".", "ü", "a/b", "100%", "%2F", "a%2Fb/c"])
 async def test_an_id_is_any_text(system: ActorSystem, id_: str) -> None:
     class Named(Actor[str]):
-        @override
         def on_receive(self, message: str) -> tuple[str, str]:
             ref = self.context.self_ref
             return ref.name, ref.path
@@ -364,7 +348,6 @@ async def test_another_class_of_the_same_name_is_refused_while_the_first_is_acti
 ) -> None:
     def make() -> type[Actor[Any]]:
         class Twin(Actor[Any]):
-            @override
             def on_receive(self, message: Any) -> Any:
                 return message
 
@@ -400,11 +383,9 @@ async def test_what_comes_while_the_actor_stops_waits_for_the_next_instance(
 
 def test_what_an_instance_has_stashed_is_handled_by_the_next_one(world: World) -> None:
     class Later(Actor[int]):
-        @override
         async def on_started(self) -> None:
             log.append("starts")
 
-        @override
         def on_receive(self, message: int) -> Any:
             if len(log) == 1:
                 return stash()
@@ -463,11 +444,9 @@ async def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(
     system: ActorSystem,
 ) -> None:
     class OneTime(Actor[int]):
-        @override
         def stop_policy(self) -> StopPolicy:
             return StopMode.ONE_TIME
 
-        @override
         async def on_receive(self, message: int) -> tuple[int, int]:
             await asyncio.sleep(1)
             return message, id(self)
@@ -482,15 +461,12 @@ async def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(
 async def test_no_ask_fails_at_the_idle_boundary(system: ActorSystem) -> None:
     # W19: 145 of 2000 asks failed there.
     class Brief(Actor[int]):
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterIdle(seconds=1)
 
-        @override
         async def on_receive(self, message: int) -> int:
             return message
 
-        @override
         async def on_stopped(self) -> None:
             log.append("stopped")
             await asyncio.sleep(0.001)
@@ -550,18 +526,15 @@ async def test_a_bounded_mailbox_loses_nothing_at_the_boundary(system: ActorSyst
 
 async def test_an_ask_cycle_across_the_boundary_is_reported(system: ActorSystem) -> None:
     class Asks(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> Any:
             return await registries[0].ask(Back, "b", message)
 
     class Back(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> Any:
             if message == "first":
                 return None
             return await registries[0].ask(Asks, "a", message)
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
@@ -583,12 +556,10 @@ async def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for
     class Shy(Actor[str]):
         made = 0
 
-        @override
         async def on_started(self) -> None:
             Shy.made += 1
             await self.context.self_ref.stop("current")
 
-        @override
         def on_receive(self, message: str) -> str:
             return message
 
@@ -616,7 +587,6 @@ async def test_a_stream_of_replies_waits_at_the_boundary_too(system: ActorSystem
                 await asyncio.sleep(0.1)
                 yield number
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
@@ -634,7 +604,6 @@ async def test_a_stream_of_replies_waits_at_the_boundary_too(system: ActorSystem
 
 async def test_a_ref_names_one_instance(system: ActorSystem) -> None:
     class Given(Actor[str]):
-        @override
         def on_receive(self, message: str) -> Any:
             return self.context.self_ref
 
@@ -700,7 +669,6 @@ async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
 class Overlapping(Actor[Any], reentrant=True):
     """Returns itself, or in a second what a function returns that it was sent."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         if isinstance(message, str):
             return self
@@ -739,7 +707,6 @@ async def test_an_actor_that_stops_may_ask_one_that_asks_it(
     registry = VirtualActorRegistry(system)
 
     class Between(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> Any:
             return await registry.ask(Overlapping, "o", message)
 
@@ -761,7 +728,6 @@ async def test_an_actor_that_stops_may_ask_one_that_asks_it(
 
 async def test_an_actor_that_would_wait_for_its_own_end_is_told_so(system: ActorSystem) -> None:
     class Ends(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> None:
             if message == "all":
                 await registries[0].deactivate_all()
@@ -796,11 +762,9 @@ async def test_whoever_wants_to_know_is_told_of_each_end(system: ActorSystem) ->
 
 async def test_memory_returns_when_the_actors_have_stopped(system: ActorSystem) -> None:
     class Small(Actor[int]):
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterIdle(seconds=1)
 
-        @override
         def on_receive(self, message: int) -> int:
             return message
 
@@ -822,7 +786,6 @@ async def test_memory_returns_when_the_actors_have_stopped(system: ActorSystem) 
 
 async def test_idle_seconds_are_the_policy_of_classes_without_one(system: ActorSystem) -> None:
     class Endless(Actor[str]):
-        @override
         def on_receive(self, message: str) -> str:
             return message
 
@@ -842,15 +805,12 @@ async def test_idle_seconds_are_the_policy_of_classes_without_one(system: ActorS
 
 async def test_an_actor_that_never_started_does_not_save(system: ActorSystem) -> None:
     class Slow(RegistryStore):
-        @override
         async def put(self, key: str) -> None:
             await asyncio.sleep(10)
 
-        @override
         async def delete(self, key: str) -> None:
             log.append("deleted")
 
-        @override
         async def list_all(self) -> list[str]:
             return []
 
@@ -876,21 +836,17 @@ async def test_an_actor_that_is_stopped_before_it_began_does_not_save(
 
 async def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(system: ActorSystem) -> None:
     class Child(Actor[str]):
-        @override
         def on_receive(self, message: str) -> None: ...
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
     class Parent(Actor[str]):
-        @override
         async def on_started(self) -> None:
             log.append("start")
             await self.context.spawn(Child)
             await asyncio.sleep(10)
 
-        @override
         def on_receive(self, message: str) -> str:
             return message
 
@@ -910,13 +866,11 @@ def test_context_variables_are_those_of_the_place_where_the_registry_was_made(
     tenant = ContextVar("tenant", default="none")
 
     class Tenant(Actor[str]):
-        @override
         def on_receive(self, message: str) -> str:
             was = tenant.get()
             tenant.set(message)
             return was
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 
@@ -943,19 +897,15 @@ class Fragile(Actor[str]):
         self.handled = 0
         log.append("made")
 
-    @override
     def on_started(self) -> None:
         log.append("starts")
 
-    @override
     def on_pre_restart(self, error: BaseException, message: Any) -> None:
         log.append(f"fails at {message}")
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         log.append(f"restarts after {error}")
 
-    @override
     async def on_receive(self, message: str) -> int:
         await asyncio.sleep(0.1)
         if message == "fail":
@@ -964,7 +914,6 @@ class Fragile(Actor[str]):
         log.append(f"{message} {self.handled}")
         return self.handled
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(0.1)
         log.append("stopped")
@@ -1078,7 +1027,6 @@ async def test_a_restart_that_fails_leaves_the_mail_to_the_next_incarnation(
     system: ActorSystem,
 ) -> None:
     class Flickers(Fragile):
-        @override
         def on_started(self) -> None:
             super().on_started()
             if log.count("starts") == 2:
@@ -1097,7 +1045,6 @@ async def test_virtual_actors_share_no_fate_with_others(
     system: ActorSystem, strategy: SupervisorStrategy
 ) -> None:
     class Named(Fragile):
-        @override
         def on_restart(self, error: BaseException) -> None:
             log.append(f"{self.context.self_ref.path} restarts")
 
@@ -1132,7 +1079,6 @@ async def test_a_strategy_of_the_users_own_hears_of_no_virtual_actors(system: Ac
 
     @dataclass(frozen=True, slots=True, kw_only=True)
     class Mine(SupervisorStrategy):
-        @override
         def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
             seen.append(list(children))
             return (failed,)
@@ -1167,25 +1113,20 @@ async def test_while_a_store_forgets_an_actor_that_failed_to_start_mail_waits_fo
     system: ActorSystem,
 ) -> None:
     class Slow(RegistryStore):
-        @override
         async def put(self, key: str) -> None: ...
 
-        @override
         async def delete(self, key: str) -> None:
             await asyncio.sleep(1)
 
-        @override
         async def list_all(self) -> list[str]:
             return []
 
     class FailsOnce(Actor[str]):
-        @override
         def on_started(self) -> None:
             log.append("try")
             if len(log) == 1:
                 raise ConnectionError
 
-        @override
         def on_receive(self, message: str) -> str:
             return message
 
@@ -1200,15 +1141,12 @@ async def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
     system: ActorSystem, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Unreachable(RegistryStore):
-        @override
         async def put(self, key: str) -> None:
             raise ConnectionError("put")
 
-        @override
         async def delete(self, key: str) -> None:
             raise asyncio.CancelledError  # as bad clients do
 
-        @override
         async def list_all(self) -> list[str]:
             raise ConnectionError("list")
 

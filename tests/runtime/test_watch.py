@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -57,7 +56,6 @@ def decide(error: BaseException) -> Directive:
 class Watcher(Actor[Job]):
     """Watches, and notes what it hears; `Job` alone is declared."""
 
-    @override
     def supervisor_strategy(self) -> OneForOneStrategy:
         return OneForOneStrategy(max_restarts=1, decider=decide)
 
@@ -90,7 +88,6 @@ class Watcher(Actor[Job]):
 class Mortal(Actor):
     """Ends in many ways."""
 
-    @override
     async def on_receive(self, message: str) -> str:
         if message == "fail":
             raise OSError(message)
@@ -240,7 +237,6 @@ class Two(Actor):
     def __init__(self) -> None:
         heard.append("made")
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         if isinstance(message, Terminated):
             heard.append(message.ref)
@@ -392,7 +388,6 @@ class Shepherd(Actor[Job]):
     def __init__(self) -> None:
         self.ready = True
 
-    @override
     @program
     def on_started(self) -> Do[None]:
         yield from self.begin()
@@ -441,12 +436,10 @@ def test_the_name_is_free_when_the_end_is_heard_and_the_message_can_be_set_aside
 
 def test_messages_sent_before_the_end_are_handled_before_it_is_heard() -> None:
     class Last(Actor):
-        @override
         async def on_receive(self, message: Any) -> None:
             await message.tell("a last word")
 
     class Listener(Actor):
-        @override
         def on_receive(self, message: Any) -> None:
             if isinstance(message, Terminated | str):
                 heard.append(message)
@@ -514,7 +507,6 @@ async def test_joins_that_were_given_up_are_not_kept(system: ActorSystem) -> Non
 
 def test_watching_is_an_effect_in_the_trace() -> None:
     class Both(Actor):
-        @override
         def on_receive(self, message: Any) -> Any:
             if isinstance(message, Terminated):
                 return None

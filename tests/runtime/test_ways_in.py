@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -38,11 +37,9 @@ class Counter(Actor[Add | str]):
         log.append("made")
         self.count = count
 
-    @override
     def on_started(self) -> None:
         log.append("started")
 
-    @override
     def on_stopped(self) -> None:
         log.append("stopped")
 
@@ -71,7 +68,6 @@ class Counter(Actor[Add | str]):
 
 
 class Once(Counter):
-    @override
     def stop_policy(self) -> StopPolicy:
         return StopMode.ONE_TIME
 
@@ -176,7 +172,6 @@ async def test_the_living_actors_are_listed_by_path(system: ActorSystem) -> None
 @in_one_world  # in simulations, some messages are still on their way
 async def test_waiting_messages_are_counted_for_each_actor(system: ActorSystem) -> None:
     class Slow(Actor[int]):
-        @override
         async def on_receive(self, message: int) -> None:
             await asyncio.sleep(1)
 
@@ -196,7 +191,6 @@ async def test_waiting_messages_are_counted_for_each_actor(system: ActorSystem) 
 class Asker(Actor[Any]):
     """Does what it is told, by the methods of `Actor`."""
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         what, *args = message
         match what:
@@ -232,7 +226,6 @@ async def test_an_actor_asks_a_child_that_lives_for_one_message(system: ActorSys
 
 async def test_w13_an_actor_spawns_with_and_without_a_name(system: ActorSystem) -> None:
     class Parent(Actor[Any]):
-        @override
         async def on_receive(self, message: Any) -> list[str]:
             del message
             named = await self.spawn(Counter, "one")
@@ -328,7 +321,6 @@ def test_a_failure_stops_a_started_instance(world: World, caplog: pytest.LogCapt
 
 async def test_an_instance_that_fails_to_start_is_gone(world: World) -> None:
     class Broken(Counter):
-        @override
         def on_started(self) -> None:
             raise LookupError("no database")
 
@@ -343,7 +335,6 @@ async def test_an_instance_that_fails_to_start_is_gone(world: World) -> None:
 
 async def test_a_start_that_is_cancelled_leaves_no_actor(world: World) -> None:
     class Slow(Counter):
-        @override
         async def on_started(self) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
             try:
                 await asyncio.sleep(10)
@@ -386,7 +377,6 @@ async def test_a_started_instance_is_asked_by_a_long_chain_of_others(world: Worl
         def __init__(self, following: ActorRef[int] | None) -> None:
             self.following = following
 
-        @override
         async def on_receive(self, message: int) -> int:
             return message if self.following is None else await self.following.ask(message + 1)
 

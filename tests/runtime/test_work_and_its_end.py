@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -67,7 +66,6 @@ class CancelOwnTask(Message[None]):
 class Worker(Actor[Any]):
     """Logs the work that it has done, and the work that was interrupted."""
 
-    @override
     def on_stopped(self) -> None:
         log.append(f"{self.context.self_ref.name} stopped")
 
@@ -219,7 +217,6 @@ def test_w04_a_cancelled_error_out_of_a_handler_is_a_failure_like_any_other(
 class Mixed(Actor[Any]):
     """Has handlers of both kinds, and what belongs to one event loop."""
 
-    @override
     async def on_started(self) -> None:
         self.lock = asyncio.Lock()
         self.loop = asyncio.get_running_loop()

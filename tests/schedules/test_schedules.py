@@ -12,7 +12,6 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.schedules._basic import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Decision, Schedule
@@ -171,11 +170,9 @@ class Fibonacci(Schedule[object]):
 
     unit: float
 
-    @override
     def begin(self) -> tuple[int, int]:
         return 1, 1
 
-    @override
     def decide(
         self, state: tuple[int, int], given: object, elapsed: float, chance: float
     ) -> Decision:

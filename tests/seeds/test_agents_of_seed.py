@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foreign_code import blocks, run, run_awaiting
-from typing_extensions import override
 
 import effactor
 import effactor.agents
@@ -50,7 +49,6 @@ class Model:
 class Repeats(AgentActor[str, str]):
     """An agent that is done at once."""
 
-    @override
     async def execute(self, input: str) -> str:
         return f"re: {input}"
 
@@ -61,7 +59,6 @@ class Waits(AgentActor[str, str]):
     def __init__(self, begun: asyncio.Event) -> None:
         self.begun = begun
 
-    @override
     async def execute(self, input: str) -> str:
         self.begun.set()
         return await asyncio.Future[str]()
@@ -70,7 +67,6 @@ class Waits(AgentActor[str, str]):
 class Overtakes(Waits):
     """An agent that is done once the other has begun."""
 
-    @override
     async def execute(self, input: str) -> str:
         await self.begun.wait()
         return f"first: {input}"

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 import effactor
@@ -58,32 +57,26 @@ class Logs(Actor[Any]):
     def __init__(self) -> None:
         log.append("made")
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         log.append(message)
         if message == "fail":
             raise ValueError(message)
         return f"re: {message}"
 
-    @override
     async def on_started(self) -> None:
         log.append("started")
 
-    @override
     async def on_stopped(self) -> None:
         log.append("stopped")
 
-    @override
     async def on_restart(self, error: BaseException) -> None:
         log.append(f"restarted after {error}")
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return AfterMessage("bye")
 
 
 class Streams(Actor[Any]):
-    @override
     async def on_receive(self, message: int) -> Any:
         for number in range(message):
             yield number
@@ -139,20 +132,16 @@ def test_a_mailbox_is_an_interface_with_several_kinds(world: World, mailbox: Mai
 
 
 class Intercepts(Middleware):
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         log.append(f"intercepted {message}")
         return await next_fn(ctx, message)
 
-    @override
     async def on_started(self, ref: ActorRef[Any]) -> None:
         log.append(f"{ref.name} starts")
 
-    @override
     async def on_stopped(self, ref: ActorRef[Any]) -> None:
         log.append(f"{ref.name} stops")
 
-    @override
     async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
         log.append(f"{ref.name} restarts")
 
@@ -180,7 +169,6 @@ class Child(Actor[str]):
     def __init__(self) -> None:
         self.asked = 0
 
-    @override
     async def on_receive(self, message: str) -> int:
         if message == "fail":
             raise ValueError(message)
@@ -200,11 +188,9 @@ async def test_a_strategy_restarts_the_failing_child_or_all_siblings(
     system: ActorSystem, strategy: SupervisorStrategy, sibling: int
 ) -> None:
     class Parent(Actor[Any]):
-        @override
         def supervisor_strategy(self) -> SupervisorStrategy:
             return strategy
 
-        @override
         async def on_started(self) -> None:
             for name in ("failing", "sibling"):
                 await self.context.spawn(Child, name)
@@ -234,7 +220,6 @@ def test_a_stop_policy_ends_an_actor_when_it_says(
     world: World, policy: StopPolicy, lives: bool
 ) -> None:
     class Mortal(Child):
-        @override
         def stop_policy(self) -> StopPolicy:
             return policy
 

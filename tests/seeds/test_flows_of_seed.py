@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foreign_code import blocks, imported_from_here, run_awaiting
-from typing_extensions import override
 
 from effactor.agents._agent import AgentActor
 from effactor.agents._system import AgentSystem
@@ -23,13 +22,11 @@ PIPELINE, QUORUM, FORMS = (
 
 
 class Researcher(AgentActor[str, str]):
-    @override
     async def execute(self, input: str) -> str:
         return f"facts on {input}"
 
 
 class Analyst(AgentActor[str, str]):
-    @override
     async def execute(self, input: str) -> str:
         if not input:
             raise ValueError("nothing to analyse")
@@ -37,13 +34,11 @@ class Analyst(AgentActor[str, str]):
 
 
 class Writer(AgentActor[str, str]):
-    @override
     async def execute(self, input: str) -> str:
         return f"An essay: {input}"
 
 
 class Fallback(AgentActor[Exception, str]):
-    @override
     async def execute(self, input: Exception) -> str:
         return f"No essay: {input}"
 

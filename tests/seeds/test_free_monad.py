@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 from foreign_code import blocks, run_awaiting
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -23,7 +22,6 @@ class Worker(Actor[str]):
     def __init__(self) -> None:
         self.received: list[str] = []
 
-    @override
     async def on_receive(self, message: str) -> str:
         self.received.append(message)
         return f"{message} to you"

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -24,7 +23,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 class MyActor(Actor[str]):
-    @override
     async def on_receive(self, message: str) -> str:
         return message.upper()
 

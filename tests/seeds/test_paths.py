@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 from foreign_code import blocks
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -21,14 +20,12 @@ class Collector(Actor[str]):
     def __init__(self) -> None:
         self.asked = 0
 
-    @override
     async def on_receive(self, message: str) -> str:
         self.asked += 1
         return f"{message} {self.asked}"
 
 
 class Workers(Actor[Any]):
-    @override
     async def on_started(self) -> None:
         await self.context.spawn(Collector, "collector")
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 import redis.asyncio
 from foreign_code import blocks, run_awaiting
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
 
 
 class MyActor(Actor[str]):
-    @override
     async def on_receive(self, message: str) -> str:
         return f"{message}, {self.context.message.id}"
 

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from typing_extensions import override
 
 import effactor
 from effactor.actors._actor import Actor
@@ -61,16 +60,13 @@ async def test_a_class_is_told_only_if_it_stops_by_itself(
     heard: list[str] = []
 
     class EchoActor(Actor[str]):
-        @override
         def stop_policy(self) -> StopPolicy:
             return policy
 
-        @override
         def on_receive(self, message: str) -> None:
             heard.append(message)
 
     class Teller(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> None:
             code = compile(TELL, "<tell>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
             running = eval(code, {"self": self, "EchoActor": EchoActor})  # noqa: S307 - code of this folder

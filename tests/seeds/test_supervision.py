@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 from foreign_code import blocks, run_awaiting
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import Directive, OneForOneStrategy
@@ -23,7 +22,6 @@ class WorkerActor(Actor[str]):
     def __init__(self) -> None:
         self.asked = 0
 
-    @override
     async def on_receive(self, message: str) -> int:
         if message == "fail":
             raise ValueError(message)

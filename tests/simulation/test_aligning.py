@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from faults.programs import Account, Add, Get, Set
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
@@ -199,7 +198,6 @@ def test_a_fault_at_an_effect_is_found_where_effects_have_been_added() -> None:
             self.account = account
             self.logs = logs
 
-        @override
         def on_receive(self, message: Any) -> Any:
             return self.moves()
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -242,7 +241,6 @@ def test_a_task_whose_exception_was_heard_is_no_cause() -> None:
 
 def test_a_start_is_drawn_as_a_start() -> None:
     class Child(Counter):
-        @override
         async def on_started(self) -> None:
             await asyncio.sleep(1)
 

@@ -12,7 +12,6 @@ import pytest
 import worlds
 from conformance.conform import NotConforming, conform
 from conformance.recording import LiveRecording, Occurrence, record
-from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
@@ -162,11 +161,9 @@ class Parent(Actor[Any]):
     async def started(self) -> None:
         self.child = await self.context.spawn(Counter, "child")
 
-    @override
     async def on_started(self) -> None:
         await self.started()
 
-    @override
     def supervisor_strategy(self) -> Any:
         return OneForOneStrategy()
 
@@ -181,7 +178,6 @@ async def restarts(system: ActorSystem) -> None:
 
 
 class Watcher(Actor[Any]):
-    @override
     async def on_started(self) -> None:
         self.seen: list[str] = []
         self.context.watch(ActorRef.at("/counter"))

@@ -9,7 +9,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -293,7 +292,6 @@ def test_heartbeats_do_not_hide_the_race() -> None:
             self.counter = counter
             self.seen = 0
 
-        @override
         async def on_started(self) -> None:
             self.context.every(1.0, Get())
 
@@ -550,7 +548,6 @@ def test_a_diagram_shows_hostile_text_as_text() -> None:
 
 
 class Speechless(Exception):
-    @override
     def __str__(self) -> str:
         raise RuntimeError
 

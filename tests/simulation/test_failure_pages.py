@@ -9,7 +9,6 @@ from html.parser import HTMLParser
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -92,7 +91,6 @@ class Page(HTMLParser):
         self.rows: list[list[str]] = []
         self.feed(page)
 
-    @override
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self.tags.append(tag)
         self.attributes += attrs
@@ -101,7 +99,6 @@ class Page(HTMLParser):
         if tag in {"td", "th"}:
             self.rows[-1].append("")
 
-    @override
     def handle_data(self, data: str) -> None:
         self.text += data
         if self.rows and self.rows[-1]:

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -245,7 +244,6 @@ def test_what_is_unreachable_fails_the_run_though_a_handler_swallows_it() -> Non
             super().__init__()
             self.sim = sim
 
-        @override
         @handler
         def write(self, message: Write) -> None:
             try:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from counted_calls import calls_in
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -61,7 +60,6 @@ class Log(Actor[Add]):
 class Heart(Log):
     """Tells itself something each second, for ever."""
 
-    @override
     async def on_started(self) -> None:
         self.context.every(1.0, Add(0))
 

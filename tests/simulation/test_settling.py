@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -46,7 +45,6 @@ class Heart(Actor[Beat | Work]):
         super().__init__()
         self.beats: int = 0
 
-    @override
     async def on_started(self) -> None:
         self.context.every(1, Beat())
 
@@ -62,7 +60,6 @@ class Heart(Actor[Beat | Work]):
 class Looping(Heart):
     """Beats for ever, in a task of its own."""
 
-    @override
     async def on_started(self) -> None:
         self.task = asyncio.get_running_loop().create_task(self.loop())
 
@@ -75,11 +72,9 @@ class Looping(Heart):
 class Polling(Heart):
     """Beats for ever, in a handler that never ends."""
 
-    @override
     async def on_started(self) -> None:
         await self.context.self_ref.tell(Beat())
 
-    @override
     @handler
     async def beat(self, message: Beat) -> None:
         while True:
@@ -164,7 +159,6 @@ def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], time: A
 class Restless(Heart):
     """Tells itself to go on, without any time passing."""
 
-    @override
     @handler
     async def work(self, message: Work) -> int:
         await self.context.self_ref.tell(Work())

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -136,7 +135,6 @@ def two_tells(sim: Simulation) -> tuple[str, ...]:
         def __init__(self) -> None:
             self.seen: list[str] = []
 
-        @override
         def on_receive(self, message: str) -> None:
             self.seen.append(message)
 
@@ -209,7 +207,6 @@ for seed in range(5):
 class Entropic(Actor[str]):
     """Uses everything that usually differs from process to process."""
 
-    @override
     async def on_receive(self, message: str) -> Any:
         await asyncio.gather(*[asyncio.sleep(0) for _ in range(3)])
         return (
@@ -288,7 +285,6 @@ def test_advance_lets_exactly_that_much_time_pass() -> None:
             fired.append(sleeper)
 
         class Starter(Actor[float]):
-            @override
             def on_receive(self, message: float) -> Any:
                 return ticks(message)
 
@@ -350,7 +346,6 @@ class Asks(Actor[Any]):
 
     other: ActorRef[Any]
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         if message == "stuck":
             await asyncio.Event().wait()
@@ -386,7 +381,6 @@ def test_blocked_actors_are_found_at_the_end_of_a_scenario() -> None:
 
 def test_an_ask_cycle_is_a_deadlock_with_its_cycle() -> None:
     class Cyclic(Asks):
-        @override
         async def on_receive(self, message: Any) -> Any:
             return await self.other.ask(message)
 
@@ -405,7 +399,6 @@ def test_a_livelock_is_reported_with_the_busiest() -> None:
     class PingPong(Actor[int]):
         other: ActorRef[Any]
 
-        @override
         def on_receive(self, message: int) -> None:
             self.other.tell_nowait(message)
 
@@ -484,14 +477,12 @@ def test_a_crash_runs_no_finally_and_completes_its_asks() -> None:
     log: list[str] = []
 
     class Fragile(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> None:
             try:
                 await asyncio.sleep(10)
             finally:
                 log.append("finally")
 
-        @override
         def on_stopped(self) -> None:
             log.append("on_stopped")
 
@@ -590,7 +581,6 @@ def test_what_leaves_the_simulation_is_an_error_with_its_call_site(
     function: Any, swallow: bool
 ) -> None:
     class Leaves(Actor[Any]):
-        @override
         async def on_receive(self, message: Any) -> Any:
             try:
                 result = message()
@@ -933,7 +923,6 @@ def test_a_scenario_that_forgets_to_run_its_program_is_told() -> None:
 
 def test_sets_of_tasks_and_futures_do_not_depend_on_addresses() -> None:
     class Groups(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> list[Any]:
             order: list[Any] = []
 
@@ -1003,7 +992,6 @@ def test_a_crashed_actor_does_nothing_at_the_end_of_the_world() -> None:
         def __init__(self) -> None:
             made.append("made")
 
-        @override
         async def on_receive(self, message: str) -> None:
             try:
                 await self.context.run_free(free_sleep(10).ensure(free_call(made.append, "ensure")))
@@ -1011,12 +999,10 @@ def test_a_crashed_actor_does_nothing_at_the_end_of_the_world() -> None:
                 await asyncio.sleep(1)
                 made.append("waited")
 
-        @override
         def on_stopped(self) -> None:
             made.append("stopped")
 
     class Breaks(Fragile):
-        @override
         async def on_receive(self, message: str) -> None:
             try:
                 await asyncio.sleep(10)

@@ -13,7 +13,6 @@ import pytest
 from faults.programs import Account, Add, Get, Set, moving
 from hypothesis import given
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
@@ -208,7 +207,6 @@ def test_guided_replay_finds_the_same_faults_in_a_changed_program() -> None:
         def __init__(self, *accounts: ActorRef[Any]) -> None:
             self.accounts = accounts
 
-        @override
         def on_receive(self, message: Any) -> Any:
             a, b = self.accounts
             return free_tell(a, Add(-5)).then(free_tell(b, Add(5)))
@@ -296,7 +294,6 @@ class Relay(Actor[Any]):
     def __init__(self, account: ActorRef[Any]) -> None:
         self.account = account
 
-    @override
     def on_receive(self, message: Any) -> Any:
         return free_ask(self.account, message, timeout=3)
 
@@ -307,7 +304,6 @@ class Slow(Actor[Any]):
     def __init__(self) -> None:
         self.value = 0
 
-    @override
     async def on_receive(self, message: Any) -> Any:
         await asyncio.sleep(1)
         self.value += 1

@@ -8,7 +8,6 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 
 from effactor import faults as planned
 from effactor.actors._actor import Actor
@@ -71,7 +70,6 @@ class Shop(Actor[str]):
     def __init__(self, strategy: SupervisorStrategy) -> None:
         self.strategy = strategy
 
-    @override
     def supervisor_strategy(self) -> SupervisorStrategy:
         return self.strategy
 

@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._mailboxes import MemoryMailbox
@@ -61,11 +60,9 @@ class Entity(Actor[Order]):
     journal: ClassVar[Journal]
     may_fail_to_start: ClassVar[bool] = False
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return AfterIdle(seconds=0.3)
 
-    @override
     async def on_started(self) -> None:
         self.id = self.context.self_ref.name
         journal = self.journal
@@ -79,7 +76,6 @@ class Entity(Actor[Order]):
         self.state = list(journal.saved[self.id])
         journal.restored += bool(self.state)
 
-    @override
     async def on_receive(self, message: Order) -> int:
         self.state.append(message)
         self.journal.handled[self.id].append(message)
@@ -88,7 +84,6 @@ class Entity(Actor[Order]):
             raise RuntimeError(message)
         return message.number
 
-    @override
     async def on_stopped(self) -> None:
         await asyncio.sleep(random.choice((0, 0.1)))
         self.journal.saved[self.id] = self.state
@@ -112,17 +107,14 @@ class SlowStore(RegistryStore):
         if self.fails and random.random() < 0.3:
             raise ConnectionError(key)
 
-    @override
     async def put(self, key: str) -> None:
         await self._call(key)
         self.keys.add(key)
 
-    @override
     async def delete(self, key: str) -> None:
         await self._call(key)
         self.keys.discard(key)
 
-    @override
     async def list_all(self) -> list[str]:
         return sorted(self.keys)
 
@@ -133,7 +125,6 @@ class Asker(Actor[Order]):
     def __init__(self, send: Callable[[Order], Any]) -> None:
         self.send = send
 
-    @override
     async def on_receive(self, message: Order) -> None:
         await self.send(message)
 
@@ -289,11 +280,9 @@ def test_with_crashes() -> None:
 
 def test_a_crash_loses_the_mail_of_a_later_instance_too() -> None:
     class Slow(Actor[int]):
-        @override
         async def on_receive(self, message: int) -> None:
             await asyncio.sleep(1)
 
-        @override
         async def on_stopped(self) -> None:
             await asyncio.sleep(1)
 

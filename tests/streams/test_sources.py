@@ -8,7 +8,6 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from typing_extensions import override
 from watched_sources import Watched
 from worlds import Live, in_one_of_each, in_one_world
 
@@ -52,7 +51,6 @@ class Book(Actor[Read]):
 
 
 class Doubling(AgentActor[int, int]):
-    @override
     async def execute(self, input: int) -> int:
         await asyncio.sleep(input)
         return input * 2

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from effactor.agents._agent import AgentActor
 from effactor.flow._concurrency import (
@@ -136,7 +135,6 @@ PREDICATES: Final[tuple[Callable[[Any], Any], ...]] = (is_even, is_odd)
 class F(AgentActor[Any, int]):
     """Does as `f`."""
 
-    @override
     async def execute(self, input: Any) -> int:
         return mark("F", input)
 
@@ -144,7 +142,6 @@ class F(AgentActor[Any, int]):
 class G(AgentActor[Any, int]):
     """Does as `g`, with a program."""
 
-    @override
     def execute(self, input: Any) -> Program[int]:
         return answering(mark("G", input))
 
@@ -152,7 +149,6 @@ class G(AgentActor[Any, int]):
 class Slow(AgentActor[Any, int]):
     """Takes a second."""
 
-    @override
     async def execute(self, input: Any) -> int:
         await asyncio.sleep(1)
         return mark("Slow", input)
@@ -161,7 +157,6 @@ class Slow(AgentActor[Any, int]):
 class Refuses(AgentActor[Any, int]):
     """Fails."""
 
-    @override
     async def execute(self, input: Any) -> int:
         raise Refused
 
@@ -169,7 +164,6 @@ class Refuses(AgentActor[Any, int]):
 class Chunks(AgentActor[Any, "list[int]"]):
     """Answers two chunks."""
 
-    @override
     async def execute(self, input: Any) -> Any:
         yield mark("first", input)
         yield mark("second", input)
@@ -178,7 +172,6 @@ class Chunks(AgentActor[Any, "list[int]"]):
 class Hangs(AgentActor[Any, int]):
     """Never answers."""
 
-    @override
     async def execute(self, input: Any) -> int:
         await asyncio.Event().wait()
         raise AssertionError

@@ -9,8 +9,6 @@ from traceback import StackSummary
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
-from typing_extensions import override
-
 if TYPE_CHECKING:
     from types import FrameType
 
@@ -28,7 +26,6 @@ class Selector(selectors.DefaultSelector):
         super().__init__()
         self._began = self._last = process_time()
 
-    @override
     def select(self, timeout: float | None = None) -> Any:
         now = process_time()
         if now - self._last > 1:  # the loop did not run meanwhile, as between two notebooks

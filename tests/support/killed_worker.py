@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from typing_extensions import override
-
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
 from effactor.topics._topic import Subscription, topic
@@ -22,7 +20,6 @@ numbers = topic("numbers", int)
 class Worker(Actor[int]):
     waits = False
 
-    @override
     async def on_receive(self, message: int) -> int:
         print("begins", message, self.context.message.id, flush=True)  # noqa: T201
         if message == 2 and self.waits:
@@ -32,13 +29,11 @@ class Worker(Actor[int]):
 
 
 class Member(Worker):
-    @override
     def subscriptions(self) -> list[Subscription[int]]:
         return [Subscription(numbers, group="workers")]
 
 
 class Subscriber(Worker):
-    @override
     def subscriptions(self) -> list[Subscription[int]]:
         return [Subscription(numbers)]
 

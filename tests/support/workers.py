@@ -8,8 +8,6 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from typing_extensions import override
-
 from effactor.agents._agent import AgentActor
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -29,7 +27,6 @@ class Worker(AgentActor[Any, Any]):
     def __init__(self, job: Job) -> None:
         self.job = job
 
-    @override
     async def execute(self, input: Any) -> Any:
         job = self.job
         log.append(f"{job.name} begins")

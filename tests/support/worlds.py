@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 import hanging
 import pytest
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar
 
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.simulation.scenario.run import simulate
@@ -35,7 +35,6 @@ _LOOK: Final = 1e-6
 class _ImpatientSelector(hanging.Selector):
     """Waits for files and threads alone: the system's timeouts are of a millisecond or more."""
 
-    @override
     def select(self, timeout: float | None = None) -> Any:
         return super().select(None if timeout is None else 0)
 
@@ -54,12 +53,10 @@ class ImpatientLoop(asyncio.SelectorEventLoop):
         # Called before the clock jumps: waits for input that is on its way from other processes.
         self.wait_for_others: Callable[[], None] | None = None
 
-    @override
     def time(self) -> float:
         self._now += _LOOK
         return self._now
 
-    @override
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:
         # By this clock, threads take for ever.
         await super().shutdown_default_executor()
@@ -111,7 +108,6 @@ class LiveQueued(Live):
 
     name = "queued"
 
-    @override
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def queued(system: ActorSystem) -> A:
             system_of(system).renew = lambda: False  # type: ignore[method-assign]
@@ -132,7 +128,6 @@ class LiveInTasks(Live):
 
     name = "tasks"
 
-    @override
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def in_tasks(system: ActorSystem) -> A:
             system_of(system).native = False

@@ -22,7 +22,6 @@ import pydantic
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from effactor.actors._ref import ActorRef
 from effactor.errors import Undecodable, Unencodable
@@ -255,7 +254,6 @@ def test_a_part_that_its_class_hides_is_not_quoted() -> None:
 class Harmful:
     """Unpickling one ends the test."""
 
-    @override
     def __reduce__(self) -> Any:
         return pytest.fail, ("it was unpickled",)
 
@@ -323,11 +321,9 @@ class Grid:
 
     cells: Any
 
-    @override
     def __eq__(self, other: object) -> bool:
         raise ValueError
 
-    @override
     def __hash__(self) -> int:
         return 0
 

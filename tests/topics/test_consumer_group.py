@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
-from typing_extensions import override
 
 from effactor.topics._consumer_group import ConsumerGroup
 
@@ -89,7 +88,6 @@ class Members(RuleBasedStateMachine):
         for partition, end in enumerate(getattr(self, "handled", ())):
             assert self.group.acknowledged(partition) <= end
 
-    @override
     def teardown(self) -> None:
         """None is lost: a member that stays gets all that is left."""
         if not hasattr(self, "group"):

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -150,7 +149,6 @@ class Deaf(Actor[int]):
 
 
 class Single(Deaf):
-    @override
     def subscriptions(self) -> Any:
         return placed
 

@@ -8,7 +8,6 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from typing_extensions import override
 from worlds import in_one_world
 
 from effactor.actors._actor import Actor
@@ -75,7 +74,6 @@ class Declared(Screen):
 
 
 class Chosen(Screen):
-    @override
     def subscriptions(self) -> Iterable[Topic[Any] | Subscription[Any]]:
         return [prices, Subscription(Prefix("shop."))]
 
@@ -148,7 +146,6 @@ async def test_a_publisher_receives_its_own_messages_only_if_it_says_so(
 
 
 class Failing(Declared):
-    @override
     def price(self, price: Price) -> None:
         raise ZeroDivisionError
 

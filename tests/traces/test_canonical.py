@@ -21,7 +21,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import BaseModel
 from returns.result import Failure, Success
-from typing_extensions import override
 
 from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
@@ -78,13 +77,11 @@ class Silent:
 
 
 class Speaking:
-    @override
     def __repr__(self) -> str:
         return f"<speaking of {object.__repr__(self)}>"
 
 
 class Broken:
-    @override
     def __repr__(self) -> str:
         raise RuntimeError
 

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 import attrs
 import pytest
 from pydantic import BaseModel, Field
-from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.traces._canonical import canonical
@@ -42,7 +41,6 @@ class Model(BaseModel):
 class Own:
     card: str = "4000"
 
-    @override
     def __repr__(self) -> str:
         return "Own(***)"
 
@@ -74,7 +72,6 @@ class Raises:
     def __init__(self, error: BaseException) -> None:
         self.error = error
 
-    @override
     def __repr__(self) -> str:
         raise self.error
 
@@ -84,7 +81,6 @@ class Counted:
 
     written = 0
 
-    @override
     def __repr__(self) -> str:
         Counted.written += 1
         return "Counted"
@@ -183,7 +179,6 @@ def test_an_interrupt_by_the_keyboard_is_for_the_process() -> None:
 
 
 class Odd(Exception):
-    @override
     def __str__(self) -> str:
         raise RuntimeError
 

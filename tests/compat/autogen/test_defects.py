@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from compat.autogen.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, run
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.actors._middleware import Middleware, MiddlewareContext, Next
@@ -227,7 +226,6 @@ class Adding(Middleware):
     def __init__(self, letter: str) -> None:
         self.letter = letter
 
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         if not isinstance(message, Delivery):
             return await next_fn(ctx, message)
@@ -334,7 +332,6 @@ def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> None:
         closed: list[AgentId] = []
 
         class Closing(Quick):
-            @override
             async def close(self) -> None:
                 closed.append(self.id)
 

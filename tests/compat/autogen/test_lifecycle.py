@@ -10,7 +10,6 @@ from typing import Any, cast
 
 import pytest
 from compat.autogen.agents import ONE, Fail, Note, Recorder, Wait, engine_with, run
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.compat.autogen import AgentEngine
@@ -39,15 +38,12 @@ class Counter(RoutedAgent):
         self.count += message
         return self.count
 
-    @override
     async def save_state(self) -> Mapping[str, Any]:
         return {"count": self.count}
 
-    @override
     async def load_state(self, state: Mapping[str, Any]) -> None:
         self.count = state["count"]
 
-    @override
     async def close(self) -> None:
         self.closed.append(self.id)
         if self.id.key == "bad":

@@ -6,7 +6,6 @@ import asyncio
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.actors._actor import Actor
@@ -78,7 +77,6 @@ async def test_one_failing_subscriber_starves_no_other_and_is_logged(
 
 def test_in_a_simulation_it_is_a_finding() -> None:
     class Publisher(Actor[str]):
-        @override
         async def on_receive(self, message: str) -> None:
             await a_bus(Audit().raises).publish(message, MESSAGE)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from typing_extensions import override
 from worlds import World, in_one_of_each
 
 from effactor.compat.messaging._agents import (
@@ -26,7 +25,6 @@ class Doubles(BaseAsyncAgent):
         super().__init__("doubles")
         self.now = self.most = 0
 
-    @override
     async def handle_message(self, message: AgentMessage) -> AgentResponse:
         self.now += 1
         self.most = max(self.most, self.now)

@@ -6,7 +6,7 @@ import asyncio
 from typing import Any, cast
 
 import pytest
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar
 from worlds import World, in_one_of_each
 
 from effactor.actors._message import Priority
@@ -35,7 +35,6 @@ class Worker(BaseAsyncAgent):
         self.orchestrator = AsyncOrchestrator()
         self.log: list[str] = []
 
-    @override
     async def handle_message(self, message: AgentMessage) -> AgentResponse:
         if message.action not in self.actions:
             return AgentResponse.error("UNKNOWN_ACTION", f"{self.name} cannot {message.action}")
@@ -59,7 +58,6 @@ class Worker(BaseAsyncAgent):
             raise
         self.log.append(f"{item} ends")
 
-    @override
     async def shutdown(self) -> None:
         await super().shutdown()
         self.log.append("shut down")
@@ -219,12 +217,10 @@ def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -
 @in_one_of_each
 async def test_an_agent_that_does_not_shut_down_holds_up_no_other(world: World) -> None:
     class Stuck(Worker):
-        @override
         async def shutdown(self) -> None:
             await asyncio.sleep(99)
 
     class Broken(Worker):
-        @override
         async def shutdown(self) -> None:
             raise ValueError("broken")
 
@@ -235,7 +231,6 @@ async def test_an_agent_that_does_not_shut_down_holds_up_no_other(world: World) 
 
 async def test_if_an_agent_does_not_start_shutdown_ends_those_before_it() -> None:
     class Broken(Worker):
-        @override
         async def start(self) -> None:
             raise ValueError("no database")
 

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import TypeAlias, cast
 
 import pytest
-from typing_extensions import override
 
 HERE = Path(__file__).parent
 ENGINE = "effactor_interpreters.fibers."
@@ -33,7 +32,6 @@ class Mutant:
     old: str
     new: str
 
-    @override
     def __str__(self) -> str:
         return self.breaks
 

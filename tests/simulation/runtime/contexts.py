@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.messages import FAILURES, Act, Boom, Flow, Job, Quick, Slow
 from simulation.runtime.workers import Worker
-from typing_extensions import override
 
 from effactor.actors._context import Cancellable
 from effactor.actors._envelope import SendOptions
@@ -43,7 +42,6 @@ class Beat(Message[None]):
 class Clock(Worker):
     """Sets timers: `("once", delay, job)`, `("every", interval, number)`, `("cancel",)`."""
 
-    @override
     async def act(self, life: Life, act: Act) -> None:
         notes = self.play.notes
         match act:
@@ -75,7 +73,6 @@ class Clock(Worker):
         found: list[Cancellable] = self.play.notes.setdefault(("timers", id(self)), [])
         return found
 
-    @override
     def begins(self, life: Life, job: Job) -> None:
         once, demand = self.play.notes["once"], self.play.ledger.demand
         if job.number in once:
@@ -101,7 +98,6 @@ class Clock(Worker):
             known[4] = late + 1
             demand(known[4] <= 1, "one beat at most is left when its instance ends", message)
 
-    @override
     @program
     def free_do(self, job: Job) -> Do[int]:
         with self.play.ledger.handling(self, job, self.limit) as life:
@@ -168,7 +164,6 @@ class Gate(Worker):
     def _turns(self, job: Job) -> bool:
         return ("turn",) in job.acts
 
-    @override
     @handler
     def quick(self, job: Quick) -> Any:
         if not self.open and not self._turns(job):
@@ -179,7 +174,6 @@ class Gate(Worker):
                 return self._turn(job)
         return job.number
 
-    @override
     @handler
     async def slow(self, job: Slow) -> Any:
         if not self.open and not self._turns(job):
@@ -194,7 +188,6 @@ class Gate(Worker):
             return job.number
         return await self.do(job)
 
-    @override
     @handler
     def flow(self, job: Flow) -> Program[Any]:
         if not self.open and not self._turns(job):
@@ -246,7 +239,6 @@ async def stashes(play: Play) -> None:
 class Boss(Worker):
     """Asks ephemeral children and others: `(how, [(name or None, job), ...], limit)`."""
 
-    @override
     async def act(self, life: Life, act: Act) -> None:
         match act:
             case ("sequence" | "race" | "zip" | "ask" as how, asks, patience):
@@ -323,7 +315,6 @@ async def orchestration(play: Play) -> None:
 class Stateful(Worker):
     """Saves how many jobs it has handled."""
 
-    @override
     async def save_state(self) -> Any:
         life = self._alone("save_state")
         await asyncio.sleep(0.5)
@@ -331,7 +322,6 @@ class Stateful(Worker):
         self._alone("save_state")
         return {"path": self.context.self_ref.path}
 
-    @override
     def load_state(self, state: Any) -> Any:
         life = self._alone("load_state")
         mine = state["path"] == self.context.self_ref.path
@@ -374,11 +364,9 @@ async def states(play: Play) -> None:
 class Behind(Stateful):
     """Its state comes behind the mail that was sent before, in whatever order that is taken."""
 
-    @override
     def begins(self, life: Life, job: Job) -> None:
         self.play.seen["handled in time"] += 1
 
-    @override
     def _alone(self, what: str) -> Life:
         life = super()._alone(what)
         ledger, dead = self.play.ledger, [d.subject for d in self.play.world.dead_letters]

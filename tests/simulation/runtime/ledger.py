@@ -10,8 +10,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from typing_extensions import override
-
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._ref import ActorRef
@@ -95,7 +93,6 @@ class Life:
         """Whether it crashed, perhaps in the midst of a hook."""
         return self.state == "crashed"
 
-    @override
     def __repr__(self) -> str:
         return f"<{type(self.actor).__name__} at {self.path or 'no path'}, {self.state}>"
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.messages import Act, Boom, Halt, Quick, Skip, Up
 from simulation.runtime.workers import Keeper, Worker
-from typing_extensions import override
 
 from effactor.actors._handler import handler
 from effactor.actors._mailboxes import MemoryMailbox
@@ -201,7 +200,6 @@ async def shutdown_when(play: Play) -> None:
 class OneTime(Worker):
     """Stops after one message."""
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return StopMode.ONE_TIME
 
@@ -209,7 +207,6 @@ class OneTime(Worker):
 class AfterThat(Worker):
     """Stops after the last message of its run."""
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return AfterMessage(Quick(0))
 
@@ -217,7 +214,6 @@ class AfterThat(Worker):
 class Idle(Worker):
     """Stops when it has been idle."""
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return AfterIdle(1.0)
 
@@ -255,7 +251,6 @@ async def stop_policies(play: Play) -> None:
 class Watcher(Worker):
     """Watches others: `("watch", name)` and `("unwatch", name)`."""
 
-    @override
     async def act(self, life: Life, act: Act) -> None:
         match act:
             case ("watch", name):

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Worker
-from typing_extensions import override
 
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._mailboxes import FastMailbox, MemoryMailbox, ThreadedMailbox
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
 class Counting(Worker):
     """A worker that looks at its mailbox when it begins with a message."""
 
-    @override
     def begins(self, life: Life, job: Job) -> None:
         demand, entry = self.play.ledger.demand, self.play.ledger.entries[job.number]
         front = life.actor._cell.front
@@ -124,7 +122,6 @@ class Drops(Middleware):
     def __init__(self, play: Play) -> None:
         self.play = play
 
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         if not isinstance(message, Job):
             return await next_fn(ctx, message)
@@ -143,7 +140,6 @@ class Passes(Middleware):
     def __init__(self, play: Play) -> None:
         self.play = play
 
-    @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         entry = self.play.ledger.entries[message.number]
         entry.arrived = True

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.cluster import LOSSES, PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE, TRIES, Clerk, Hearer, Note, Record
-from typing_extensions import override
 
 from effactor.topics._operations import free_subscribe
 from effactor.topics._topic import Subscription, topic
@@ -53,7 +52,6 @@ class Worker(Clerk):
 
     record: Handling
 
-    @override
     async def on_receive(self, message: Note) -> None:
         busy = self.record.begins_with(str(self.subscription.group), message, self)
         try:
@@ -73,7 +71,6 @@ class Shop(Cluster):
         self.record = Handling(play, self.notes)
         self.groups = GROUPS[: play.random.randint(1, 2)]
 
-    @override
     async def start(self) -> Process:
         """Start a process with a member of each group."""
         process = await self.connect(f"process-{len(self.processes)}")

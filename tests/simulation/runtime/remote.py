@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.cluster import PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -157,7 +156,6 @@ class Clerk(Actor[Order]):
 class Addressed(Shop):
     """The first process sends to the others, which have one name."""
 
-    @override
     async def start(self) -> Process:
         process = await self.connect("shop")
         overflow: Any = self.play.random.choice(["block", "reject"])
@@ -197,7 +195,6 @@ class Shared(Shop):
         self.ids: dict[int, str] = {}
         self.busy: dict[int, float] = {}  # since when a handler runs, by its lease
 
-    @override
     async def start(self) -> Process:
         process = await self.connect(f"process-{len(self.processes)}")
         mailbox = RedisMailbox(
@@ -206,7 +203,6 @@ class Shared(Shop):
         self.refs.append(await process.system.spawn(partial(Clerk, self), mailbox=mailbox))
         return process
 
-    @override
     @contextmanager
     def handling(self, order: Order, actor: Actor[Any]) -> Generator[None]:
         demand, envelope = self.play.ledger.demand, actor.context.message
@@ -266,20 +262,17 @@ class Virtual(Shop):
             def __init__(self) -> None:
                 super().__init__(shop)
 
-            @override
             def on_started(self) -> None:
                 is_alone = not active or "server forgets" in shop.struck
                 play.ledger.demand(is_alone, "a virtual actor is in one process at a time")
                 play.seen["started elsewhere"] += bool(shop.begun)
                 active.append(self)
 
-            @override
             def on_stopped(self) -> None:
                 active.remove(self)
 
         self.kind: Callable[[], Clerk] = Cart
 
-    @override
     async def start(self) -> Process:
         process = await self.connect("shop")
         idle = self.play.random.choice([None, 1])

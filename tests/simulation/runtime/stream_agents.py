@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.messages import Boom
-from typing_extensions import override
 
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.programs._environment import free_call
@@ -242,7 +241,6 @@ class Line(Broker):
         self.is_cut = False
         self.members_here: list[Member] = []
 
-    @override
     def publish(
         self, topic: Topic[Any], message: Any, key: Any, sender: Any
     ) -> Awaitable[None] | None:
@@ -262,25 +260,20 @@ class Line(Broker):
             self.bank.published(topic.partition_of(key), message)
         self.bank.broker.publish(topic, message, key, sender)
 
-    @override
     def prepare(self, topic: Topic[Any], message: Any, key: Any) -> Any:
         return self.bank.broker.prepare(topic, message, key)
 
-    @override
     def attach(self, listener: Listener) -> Callable[[], None]:
         return self.bank.broker.attach(listener)
 
-    @override
     def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
         member = self.bank.broker.join(subscription, wake)
         self.members_here.append(member)
         return LineMember(self, member)
 
-    @override
     def members(self, topic: str, group: str) -> int | None:
         return self.bank.broker.members(topic, group)
 
-    @override
     async def latest(self, topic: Topic[Any]) -> dict[Any, Any]:
         return await self.bank.broker.latest(topic)
 

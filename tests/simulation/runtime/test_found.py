@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from typing_extensions import override
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -29,7 +28,6 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 class Plain(Actor[Any]):
     """Does nothing."""
 
-    @override
     def on_receive(self, message: Any) -> None:
         pass
 
@@ -37,7 +35,6 @@ class Plain(Actor[Any]):
 class StartsSlowly(Plain):
     """Takes a while to start."""
 
-    @override
     async def on_started(self) -> None:
         await asyncio.sleep(5)
 
@@ -73,11 +70,9 @@ class Waits(Actor[str]):
     def __init__(self, log: list[str]) -> None:
         self.log = log
 
-    @override
     async def on_receive(self, message: str) -> None:
         await asyncio.sleep(5)
 
-    @override
     def on_stopped(self) -> None:
         self.log.append("stopped")
 
@@ -101,7 +96,6 @@ def test_an_actor_with_a_mailbox_of_its_own_that_is_stopped_twice_ends_once(worl
 class FailsOrWaits(Actor[str]):
     """Raises, or waits in its handler."""
 
-    @override
     async def on_receive(self, message: str) -> str:
         if message == "fail":
             raise ValueError(message)
@@ -135,7 +129,6 @@ class Keeps(Actor[str]):
         self.begun = begun
         self.open = False
 
-    @override
     def on_receive(self, message: str) -> Any:
         if message == "open":
             self.open = True
@@ -176,7 +169,6 @@ class Asks(Actor[str]):
     def __init__(self, asked: ActorRef[Any]) -> None:
         self.asked = asked
 
-    @override
     async def on_receive(self, message: str) -> None:
         await self.asked.ask("wait", timeout=1000)
 
@@ -205,7 +197,6 @@ def test_the_ask_of_an_actor_that_is_left_behind_leaves_no_timer() -> None:
 class Insists(Actor[str]):
     """Goes on although it was cancelled."""
 
-    @override
     async def on_receive(self, message: str) -> None:
         try:
             await _for_ever()
@@ -251,7 +242,6 @@ async def _a_task_in_a_circle(sim: Simulation) -> None:
     producer = await sim.system.spawn(Producer, "producer")
 
     class Between(Actor[bytes]):
-        @override
         async def on_receive(self, message: bytes) -> Any:
             return await producer.ask(message)
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.lives import DECIDER, Watcher
 from simulation.runtime.mail import Drops, Passes
 from simulation.runtime.workers import Worker
-from typing_extensions import override
 
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._mailboxes import MemoryMailbox
@@ -33,7 +32,6 @@ class Various(Worker):
         self.limit = at_once
         super().__init__(play, **how)
 
-    @override
     def stop_policy(self) -> StopPolicy:
         return self.policy
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import FAILURES
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._pool import pool
@@ -125,7 +124,6 @@ class Watched(Broker):
         self.loses = loses
         self._broker = MemoryBroker(encode=record.play.chance(0.2))
 
-    @override
     def publish(
         self, topic: Topic[Any], message: Any, key: Any, sender: Any
     ) -> Awaitable[None] | None:
@@ -133,16 +131,13 @@ class Watched(Broker):
         self._broker.publish(topic, message, key, sender)
         return asyncio.sleep(0) if self.loses else None
 
-    @override
     def attach(self, listener: Listener) -> Callable[[], None]:
         return self._broker.attach(listener)
 
-    @override
     def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
         self.record.begins.setdefault(str(subscription.group), len(self.record.places))
         return WatchedMember(self, subscription, self._broker.join(subscription, wake))
 
-    @override
     async def latest(self, topic: Topic[Any]) -> dict[Any, Any]:
         return await self._broker.latest(topic)
 
@@ -182,11 +177,9 @@ class Clerk(Actor[Note]):
         self.subscription = subscription
         self.declares = declares
 
-    @override
     def subscriptions(self) -> Iterable[Subscription[Any]]:
         return [self.subscription] if self.declares else []
 
-    @override
     async def on_receive(self, message: Note) -> None:
         with self.record.handling(str(self.subscription.group), message):
             if message.seconds:
@@ -199,7 +192,6 @@ class Hearer(Actor[Note]):
     def __init__(self, heard: list[int]) -> None:
         self.heard = heard
 
-    @override
     def on_receive(self, message: Note) -> None:
         self.heard.append(message.number)
 
@@ -211,7 +203,6 @@ class Publisher(Actor[Note]):
         self.notes = notes
         self.seen: set[int] = set()
 
-    @override
     async def on_receive(self, message: Note) -> None:
         if message.number not in self.seen:
             self.seen.add(message.number)

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.lives import DECIDER
 from simulation.runtime.senders import Sender
 from simulation.runtime.workers import Worker
-from typing_extensions import override
 
 from effactor.actors._envelope import SendOptions
 from effactor.actors._mailboxes import MemoryMailbox
@@ -38,7 +37,6 @@ def _entity(play: Play, hooks_take: float) -> type[Worker]:
         def __init__(self) -> None:
             super().__init__(play, hooks_take=hooks_take)
 
-        @override
         def stop_policy(self) -> StopPolicy:
             return AfterIdle(seconds=1.0)
 
@@ -58,7 +56,6 @@ class ToVirtual(Sender):
         """Name the actor of an id."""
         return ActorRef.at(VirtualId.of(self._kind, id_).path)
 
-    @override
     async def tell(self, ref: ActorRef[Any], job: Job, options: SendOptions | None = None) -> Entry:
         entry = self._begins(ref, job, "tell", options)
         try:
@@ -69,7 +66,6 @@ class ToVirtual(Sender):
             self._ends(entry, None)
         return entry
 
-    @override
     async def ask(
         self,
         ref: ActorRef[Any],

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from simulation.runtime.messages import FAILURES, Act, Flow, Job, Quick, Slow
 from simulation.runtime.senders import Sender
-from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -48,7 +47,6 @@ class Recorded(Actor[Any]):
         self.hooks_take = hooks_take
         play.ledger.makes(self)
 
-    @override
     async def on_started(self) -> None:
         with self.play.ledger.starts(self):
             if self.hooks_take:
@@ -57,21 +55,17 @@ class Recorded(Actor[Any]):
                 if name not in self.context.children:
                     self.play.refs[name] = await self.spawn(factory, name)
 
-    @override
     async def on_stopped(self) -> None:
         with self.play.ledger.stops(self):
             if self.hooks_take:
                 await asyncio.sleep(self.hooks_take)
 
-    @override
     def on_pre_restart(self, error: BaseException, message: Any) -> None:
         self.play.ledger.restarts(self, "on_pre_restart")
 
-    @override
     def on_restart(self, error: BaseException) -> None:
         self.play.ledger.restarts(self, "on_restart")
 
-    @override
     def supervisor_strategy(self) -> SupervisorStrategy | None:
         return self.supervises
 

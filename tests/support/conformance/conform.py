@@ -14,8 +14,6 @@ from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from typing_extensions import override
-
 from conformance.recording import LiveRecording, Occurrence
 from effactor._quoting import quoted
 from effactor.errors import EffactorError
@@ -83,7 +81,6 @@ class NotConforming(EffactorError):
         self.attempts = attempts
         self.complete = complete
 
-    @override
     def __str__(self) -> str:
         text = f"the simulator cannot reproduce event {self.number}, {quoted(self.occurrence)}; "
         text += self.found

@@ -10,8 +10,6 @@ import json
 from dataclasses import asdict, astuple, dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from typing_extensions import override
-
 from effactor import events
 from effactor._quoting import quoted
 from effactor.traces._canonical import canonical
@@ -55,7 +53,6 @@ class Occurrence:
     outcome: str = ""
     at: float = 0.0
 
-    @override
     def __str__(self) -> str:
         parts = [f"{self.target}: {self.kind}"]
         parts += [self.message] if self.message else []
@@ -111,7 +108,6 @@ class LiveRecording:
         """Count what happened."""
         return len(self.occurrences)
 
-    @override
     def __repr__(self) -> str:
         return f"<LiveRecording of {len(self)} occurrences>"
 

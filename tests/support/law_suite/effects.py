@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar
 
 from effactor.programs._effects import Effect, on, perform
 from effactor.programs._handle import handle
@@ -58,11 +58,9 @@ class Take(Effect[int]):
 class _Value(Exception):
     """An exception that is equal to another with the same arguments."""
 
-    @override
     def __eq__(self, other: object) -> bool:
         return type(self) is type(other) and self.args == getattr(other, "args", None)
 
-    @override
     def __hash__(self) -> int:
         return hash((type(self), self.args))
 

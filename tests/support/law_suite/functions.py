@@ -9,8 +9,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
-from typing_extensions import override
-
 from effactor.programs._effects import perform
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._program import Program, fail, pure
@@ -35,7 +33,6 @@ class Tags:
         """Tag it."""
         return self.tag, given
 
-    @override
     def __repr__(self) -> str:
         return self.tag
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
-from typing_extensions import override
 
 from law_suite.effects import Wrong
 from law_suite.generating import functions, handlers, programs, steps
@@ -91,7 +90,6 @@ class Same:
         """Run a program whose effects are all handled."""
         return interpreted(self.interpreter, program)
 
-    @override
     def __repr__(self) -> str:
         return "same"
 
@@ -198,7 +196,6 @@ class Law:
             error.add_note(f"the law: {self.statement}\n({self})")
             raise
 
-    @override
     def __str__(self) -> str:
         return f"{self.group}: {self.name}"
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from typing_extensions import override
-
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._structure import a_program
 from law_suite.comparing import comparable
@@ -41,17 +39,14 @@ class Observation:
             seen.setdefault(effect.account, []).append(comparable(effect))
         return comparable(self.exit), seen, self.balances
 
-    @override
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Observation):
             return NotImplemented
         return bool(self._key() == other._key())
 
-    @override
     def __hash__(self) -> int:
         return hash((type(self.exit), len(self.trace)))
 
-    @override
     def __str__(self) -> str:
         did = "".join(f"\n    {effect}" for effect in self.trace) or " nothing"
         left = ", ".join(str(balance) for balance in self.balances.values()) or "nothing"
