@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 
 # Shared fixtures, and the choice of the quick tests. Named here, because a second conftest.py
 # would be a second module of that name for mypy.
-pytest_plugins = ["worlds", "redis_servers", "plugin_sessions", "pytester", "tiers"]
+pytest_plugins = ["worlds", "common", "redis_servers", "plugin_sessions", "pytester", "tiers"]
 
 # A deadline reads the wall clock: on a busy machine it fails a test that is right. Each run draws
 # other examples, so few are enough.

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Annotated, Any
 
 import pytest
+from common import Broken, log, outcome
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -25,20 +26,9 @@ from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.run import simulate
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 class Jammed(Exception):
     """A failure that these tests declare."""
-
-
-class Broken(Exception):
-    """A failure that they do not."""
 
 
 @dataclass(frozen=True)
@@ -115,13 +105,6 @@ class Door(Actor[Enter | Lock | Unlock | Do_]):
     @handler
     async def do(self, message: Do_) -> Any:
         return eval(message.what, globals(), {"self": self})  # noqa: S307 - these tests' own text
-
-
-async def outcome(ask: Any) -> Any:
-    try:
-        return await ask
-    except Exception as error:  # the outcome
-        return error
 
 
 @pytest.mark.parametrize("how", ["program", "context", "async", "slow"])

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
 
-import pytest
+from common import log, outcome
 from returns.result import Success
 from worlds import World
 
@@ -22,13 +22,6 @@ from effactor.programs._program import Program
 from effactor.programs._sending import free_ask, stash, unstash_all
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.simulation.exploration.explore import explore
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 class Odd(Exception):
@@ -90,13 +83,6 @@ class Strict(Actor[Deposit | Open]):
     def on_open(self, message: Open) -> Program[int]:
         self.open = True
         return unstash_all()
-
-
-async def outcome(ask: Any) -> Any:
-    try:
-        return await ask
-    except Exception as error:  # the outcome
-        return error
 
 
 async def test_the_handler_whose_guard_holds_replies_whatever_it_is(system: ActorSystem) -> None:

@@ -5,11 +5,10 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-import pytest
+from common import Get, refused
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -22,11 +21,6 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Get(Message[int]):
-    pass
-
-
-@dataclass(frozen=True)
 class Name(Message[str]):
     pass
 
@@ -35,10 +29,6 @@ def send(actor: Actor, message: object) -> Any:
     behavior = type(actor).__effactor_behavior__
     assert behavior.resolve(type(message))
     return behavior.every[type(message)](actor, message)
-
-
-def refused(*parts: str) -> Any:
-    return pytest.raises(TypeError, match=".*".join(re.escape(part) for part in parts))
 
 
 class Module(Actor[Get | Name]):

@@ -4,12 +4,12 @@
 # pyright: reportUnusedClass=false
 
 import asyncio
-import re
 from collections.abc import AsyncGenerator, AsyncIterator
 from dataclasses import dataclass
 from typing import Annotated, Any, NewType
 
 import pytest
+from common import refused
 from typing_extensions import TypeAliasType
 
 from effactor.actors._actor import Actor
@@ -49,11 +49,6 @@ def send(actor: Actor, message: object) -> Any:
         return behavior.every[kind](actor, message)
     except NoGuardHolds:
         return "unhandled"
-
-
-def refused(*parts: str) -> Any:
-    """Expect a refusal with a sentence that has all *parts*."""
-    return pytest.raises(TypeError, match=".*".join(re.escape(part) for part in parts))
 
 
 class Bank(Actor[Deposit]):

@@ -3,13 +3,12 @@
 # Classes whose creation is refused are never used.
 # pyright: reportUnusedClass=false
 
-import re
 from collections.abc import Awaitable, Callable, Generator
 from dataclasses import dataclass
 from functools import wraps
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedDict, Union
 
-import pytest
+from common import Get, refused
 from typing_extensions import TypeAliasType, TypeVar
 
 from effactor.actors._actor import Actor
@@ -28,11 +27,6 @@ Answer = TypeAliasType("Answer", Program[T], type_params=(T,))
 @dataclass(frozen=True)
 class Inc(Message[None]):
     by: int = 1
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    pass
 
 
 @dataclass(frozen=True)
@@ -57,11 +51,6 @@ def send(actor: Actor, message: object) -> Any:
     if kind not in behavior.every and not behavior.resolve(kind):
         return "unhandled"
     return behavior.every[kind](actor, message)
-
-
-def refused(*parts: str) -> Any:
-    """Expect the class statement to be refused with a sentence that has all *parts*."""
-    return pytest.raises(TypeError, match=".*".join(re.escape(part) for part in parts))
 
 
 IncOrName = TypeAliasType("IncOrName", Inc | Name)

@@ -5,6 +5,7 @@ from typing import Any, Generic, NamedTuple, Never, Union
 
 import attrs
 import pytest
+from common import Get, NoStock
 from pydantic import BaseModel, ValidationError
 from typing_extensions import TypeAliasType, TypeVar
 
@@ -16,21 +17,12 @@ E = TypeVar("E", default=Never)
 Bound = TypeVar("Bound", bound=ArithmeticError)
 
 
-class NoStock(Exception):
-    pass
-
-
 class Declined(Exception):
     pass
 
 
 Refusal = TypeAliasType("Refusal", NoStock | Declined)
 Either = TypeAliasType("Either", T | Declined, type_params=(T,))
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    pass
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Lost, log, outcome
 from returns.result import Failure
 from worlds import World
 
@@ -28,13 +29,6 @@ from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.run import simulate
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 @dataclass(frozen=True)
 class Enter(Message[str, str]):
@@ -54,10 +48,6 @@ class Open(Message[int]):
 @dataclass(frozen=True)
 class Act(Message[Any]):
     what: str
-
-
-class Lost(Exception):
-    """An error of these tests."""
 
 
 class Door(Actor[Enter | Open | Act]):
@@ -124,13 +114,6 @@ async def knock(door: ActorRef[Any], *names: str, how: str = "once") -> list[asy
         asks.append(asyncio.ensure_future(door.ask(Enter(name, how))))
         await asyncio.sleep(0.01)
     return asks
-
-
-async def outcome(ask: Any) -> Any:
-    try:
-        return await ask
-    except Exception as error:  # the outcome
-        return error
 
 
 def test_an_ask_set_aside_is_answered_after_unstash_all(world: World) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Run, log
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -23,23 +24,11 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 @dataclass(frozen=True)
 class Add(Message[int]):
     n: int
     seconds: float = 0
-
-
-@dataclass(frozen=True)
-class Run(Message[Any]):
-    what: Any
 
 
 class Account(Actor[Add | Run]):

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any
 
 import pytest
+from common import log
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -28,13 +29,6 @@ from effactor.programs._program import Program, pure
 from effactor.programs._sending import free_ask
 from effactor.schedules._basic import exponential, recurs
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 class Upper(AgentActor[str, str]):

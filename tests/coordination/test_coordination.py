@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Lost, log
 from returns.pipeline import is_successful
 from typing_extensions import TypeVar
 from worlds import World
@@ -33,17 +34,7 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 A = TypeVar("A")
 
-log: list[Any] = []
 nothing: dict[str, Any] = {}
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-class Lost(Exception):
-    """A failure of these tests."""
 
 
 def note(value: Any) -> Program[None]:

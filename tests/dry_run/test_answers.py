@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Generic, TypeVar
 
 import pytest
+from common import NoStock
 
 from effactor import programs as ops
 from effactor.actors._message import Message
@@ -23,10 +24,6 @@ from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.dry_run.interpreter import dry_run
 
 T = TypeVar("T")
-
-
-class NoStock(Exception):
-    """Nothing on the shelf."""
 
 
 @dataclass(frozen=True)

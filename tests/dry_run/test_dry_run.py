@@ -9,6 +9,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
+from common import NoStock
 from returns.result import Failure, Success
 
 from effactor.actors._actor import Actor
@@ -38,10 +39,6 @@ from effactor_interpreters.dry_run import recorder
 from effactor_interpreters.dry_run.interpreter import dry_run
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-
-
-class NoStock(Exception):
-    """Nothing on the shelf."""
 
 
 @dataclass(frozen=True)

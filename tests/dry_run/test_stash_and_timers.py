@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
 from typing import Any
 
-from effactor.actors._message import Message
+from common import Tick
+
 from effactor.actors._ref import ActorRef
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now, free_sleep
@@ -21,12 +21,6 @@ from effactor.programs._sending import (
 )
 from effactor.traces._canonical import digest
 from effactor_interpreters.dry_run.interpreter import dry_run
-
-
-@dataclass(frozen=True)
-class Tick(Message[None]):
-    n: int = 0
-
 
 CLOCK: ActorRef[Tick] = ActorRef.at("/clock")
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol, runtime_checkable
 
 import pytest
+from common import Broken, Count, Refused, Sql, run
 from returns.result import Failure, Result, Success
 from worlds import World
 
@@ -17,7 +18,7 @@ from effactor.actors._handler import handler
 from effactor.actors._message import Message
 from effactor.errors import UnhandledEffect
 from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, on, perform
+from effactor.programs._effects import on, perform
 from effactor.programs._environment import free_call, free_sleep
 from effactor.programs._exits import Died, FailedWith
 from effactor.programs._handle import handle
@@ -29,33 +30,8 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)
-class Sql(Effect[list[str]]):
-    query: str
-
-
-@dataclass(frozen=True)
-class Count(Effect[int]):
-    of: str
-
-
-@dataclass(frozen=True)
 class Audit(Count):
     """A `Count` of a special kind."""
-
-
-class Refused(Exception):
-    """A failure of these tests."""
-
-
-class Broken(Exception):
-    """A defect of these tests."""
-
-
-def run(world: World, value: Any) -> Any:
-    async def body(system: ActorSystem) -> Any:
-        return await system.run_free(value)
-
-    return world.run(body)
 
 
 @program

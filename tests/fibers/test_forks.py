@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Broken, log
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -43,13 +44,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import FrameType
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 def say(word: Any) -> Program[None]:
     return free_call(log.append, word)
@@ -58,10 +52,6 @@ def say(word: Any) -> Program[None]:
 def after(seconds: float, word: Any) -> Program[Any]:
     """Say a word later, and answer it."""
     return free_sleep(seconds).then(say(word)).then(pure(word))
-
-
-class Broken(Exception):
-    """A defect of these tests."""
 
 
 def die(text: str) -> Program[Any]:

@@ -17,11 +17,11 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Lost, Work, Worker, log, timed
 from worlds import World, in_one_of_each
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, BranchesFailed, Failed
 from effactor.programs._at_least import at_least
@@ -37,34 +37,6 @@ from effactor.programs._race import first_success, race
 from effactor.programs._sending import free_ask
 from effactor.programs._zip import zip_
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-class Lost(Exception):
-    """A failure of these tests."""
-
-
-@dataclass(frozen=True)
-class Work(Message[str]):
-    text: str
-    seconds: float = 0
-
-
-class Worker(Actor[Work]):
-    """Works on one thing after another."""
-
-    @handler
-    async def work(self, message: Work) -> str:
-        log.append(f"begin {message.text}")
-        await asyncio.sleep(message.seconds)
-        log.append(f"end {message.text}")
-        return message.text
 
 
 def say(text: str) -> Program[None]:
@@ -92,19 +64,6 @@ def run(world: World, value: Any) -> Exit[Any, Any]:
 
     outcome: Exit[Any, Any] = world.run(body)
     return outcome
-
-
-def timed(world: World, value: Any) -> tuple[Exit[Any, Any], float]:
-    """Run a program; tell how it ended, and how many seconds it took."""
-
-    async def body(system: ActorSystem) -> Any:
-        clock = asyncio.get_running_loop().time
-        before = clock()
-        outcome = await system.run_free(value.exit())
-        return outcome, clock() - before
-
-    measured: tuple[Exit[Any, Any], float] = world.run(body)
-    return measured
 
 
 def with_worker(world: World, make: Callable[[ActorRef[Any]], Any]) -> Exit[Any, Any]:

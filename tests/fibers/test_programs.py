@@ -11,6 +11,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
+from common import Count, Lost, Sql, log, run
 from returns.result import Failure, Success
 from worlds import World, in_one_world
 
@@ -20,7 +21,7 @@ from effactor.actors._message import Message
 from effactor.errors import AskFailed, Failed, UnhandledEffect
 from effactor.programs._catch import catch
 from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
+from effactor.programs._effects import perform
 from effactor.programs._environment import (
     free_call,
     free_log,
@@ -36,13 +37,6 @@ from effactor.programs._program import Program, fail, pure
 from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 @dataclass(frozen=True)
 class Note(Message[int]):
@@ -57,17 +51,6 @@ class Notes(Actor[Note]):
         await asyncio.sleep(0)
         log.append(message.text)
         return len(log)
-
-
-class Lost(Exception):
-    """A failure of these tests."""
-
-
-def run(world: World, value: Any) -> Any:
-    async def body(system: ActorSystem) -> Any:
-        return await system.run_free(value)
-
-    return world.run(body)
 
 
 async def test_the_sleep_of_a_program_takes_its_time(system: ActorSystem) -> None:
@@ -411,16 +394,6 @@ def test_an_interrupted_ask_in_the_mailbox_is_never_handled(world: World) -> Non
 
     world.run(body)
     assert log == ["first", "end"]
-
-
-@dataclass(frozen=True)
-class Sql(Effect[list[str]]):
-    query: str
-
-
-@dataclass(frozen=True)
-class Count(Effect[int]):
-    of: str
 
 
 def test_effects_are_answered_by_the_nearest_handler(world: World) -> None:

@@ -12,6 +12,7 @@ from itertools import count
 from typing import Any
 
 import pytest
+from common import Broken, log
 from effort import scaled
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -32,13 +33,6 @@ from effactor.programs._resources import Bracket, acquire_release, bracket, scop
 from effactor.programs._zip import zip_
 from effactor_interpreters.fibers.synchronous import run_free
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 def say(*words: Any) -> Program[None]:
@@ -63,10 +57,6 @@ def cancelled_after(world: World, seconds: float, value: Any) -> None:
             await task
 
     world.run(body)
-
-
-class Broken(Exception):
-    """A failure or defect of these tests."""
 
 
 def die(text: str) -> Program[Any]:

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Lost, Work, Worker, log, timed
 from worlds import World, in_one_of_each
 
 from effactor.actors._actor import Actor
@@ -38,34 +39,6 @@ from effactor.programs._zip import zip_
 from effactor.schedules._basic import recurs
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-class Lost(Exception):
-    """A failure of these tests."""
-
-
-@dataclass(frozen=True)
-class Work(Message[str]):
-    text: str
-    seconds: float = 0
-
-
-class Worker(Actor[Work]):
-    """Works on one thing after another."""
-
-    @handler
-    async def work(self, message: Work) -> str:
-        log.append(f"begin {message.text}")
-        await asyncio.sleep(message.seconds)
-        log.append(f"end {message.text}")
-        return message.text
-
 
 def say(text: str) -> Program[None]:
     return free_call(log.append, text)
@@ -76,19 +49,6 @@ def die(error: BaseException) -> Program[Any]:
         raise error
 
     return free_call(raise_it)
-
-
-def timed(world: World, value: Any) -> tuple[Exit[Any, Any], float]:
-    """Run a program; tell how it ended, and how many seconds it took."""
-
-    async def body(system: ActorSystem) -> Any:
-        clock = asyncio.get_running_loop().time
-        before = clock()
-        outcome = await system.run_free(value.exit())
-        return outcome, clock() - before
-
-    measured: tuple[Exit[Any, Any], float] = world.run(body)
-    return measured
 
 
 def run(world: World, value: Any) -> Exit[Any, Any]:

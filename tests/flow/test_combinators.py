@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import copy
 import pickle
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
+from common import Point
 from workers import Job, log, run
 from worlds import World
 
@@ -271,11 +272,6 @@ def test_retry_runs_the_flow_again_with_the_same_input(world: World) -> None:
 
 def test_zip_gives_each_its_half_of_a_pair(world: World) -> None:
     assert run(world, a.zip(b), ("x", "y")) == ("a(x)", "b(y)")
-
-
-class Point(NamedTuple):
-    x: int
-    y: int
 
 
 @pytest.mark.parametrize("given", ["x", ["x", "y"], ("x", "y", "z"), Point(1, 2)], ids=str)

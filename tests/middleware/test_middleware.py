@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Open
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor.actors._actor import Actor
@@ -660,11 +661,6 @@ async def test_a_decorated_hook_may_return_what_is_awaited(system: ActorSystem) 
 
     ref = await system.spawn(Echo, middlewares=[Doubling()])
     assert await ref.ask(Say("hi")) == ["hihi"]
-
-
-@dataclass(frozen=True)
-class Open(Message[None]):
-    pass
 
 
 class Shop(Actor[Say | Open]):

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Open
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -45,11 +46,6 @@ class Job(Message[Any, KeyError]):
     seconds: float = 0.0
     failures: int = 0
     error: type[Exception] = ConnectionError
-
-
-@dataclass(frozen=True)
-class Open(Message[None]):
-    pass
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import NoStock
 from opentelemetry import baggage, context
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
@@ -49,10 +50,6 @@ class Traced:
         """Return the status of each span, and how many exceptions it has."""
         done = self._spans.get_finished_spans()
         return [(s.status.status_code.name, s.status.description, len(s.events)) for s in done]
-
-
-class NoStock(Exception):
-    pass
 
 
 @dataclass(frozen=True)

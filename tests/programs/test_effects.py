@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, Protocol
 
 import pytest
+from common import Count, Sql
 from returns.converters import result_to_maybe
 from returns.io import IOFailure, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing, Some
@@ -15,7 +16,7 @@ from returns.result import Failure, Result, Success
 
 from effactor.errors import MissingAnswer, UnhandledEffect
 from effactor.programs._conversions import from_io_result, from_maybe, from_result
-from effactor.programs._effects import Effect, on, perform
+from effactor.programs._effects import on, perform
 from effactor.programs._environment import free_call
 from effactor.programs._exits import Succeeded
 from effactor.programs._handle import handle
@@ -23,16 +24,6 @@ from effactor.programs._program import Program, fail, pure
 from effactor.programs._services import Needs, provide, service
 from effactor_interpreters.dry_run.interpreter import dry_run
 from effactor_interpreters.fibers.synchronous import run_free
-
-
-@dataclass(frozen=True)
-class Sql(Effect[list[str]]):
-    query: str
-
-
-@dataclass(frozen=True)
-class Count(Effect[int]):
-    of: str
 
 
 @dataclass(frozen=True)

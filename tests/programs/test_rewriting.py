@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Refused
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -32,10 +33,6 @@ from effactor_interpreters.dry_run.interpreter import dry_run
 from effactor_interpreters.fibers.stepping import step
 from effactor_interpreters.fibers.synchronous import run_free
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-
-class Refused(Exception):
-    """A failure of these tests."""
 
 
 @dataclass(frozen=True)

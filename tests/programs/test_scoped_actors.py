@@ -6,6 +6,7 @@ import asyncio
 from typing import Any
 
 import pytest
+from common import log
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -18,13 +19,6 @@ from effactor.programs._parallel import gather, never
 from effactor.programs._program import Program, fail, pure
 from effactor.programs._resources import acquire_release, scoped
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-
-log: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 class Worker(Actor[str]):

@@ -13,6 +13,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import log, run
 from worlds import World
 
 from effactor import programs
@@ -37,13 +38,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
 
 class Busy(Exception):
     """A failure of these tests."""
@@ -67,13 +61,6 @@ class Flaky(Actor[Fetch]):
             self.left -= 1
             raise Busy(self.left)
         return "page"
-
-
-def run(world: World, value: Any) -> Any:
-    async def body(system: ActorSystem) -> Any:
-        return await system.run_free(value)
-
-    return world.run(body)
 
 
 def timed(world: World, make: Callable[[Callable[[], float]], Any]) -> tuple[Any, Any]:

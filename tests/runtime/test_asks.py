@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import attrs
 import pydantic
 import pytest
+from common import Add, NoStock
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -30,15 +31,6 @@ from effactor.programs._lifecycle import free_join, free_self, free_stop
 from effactor.programs._program import Program, fail, pure
 from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-
-class NoStock(Exception):
-    """Declared by Take."""
-
-
-@dataclass(frozen=True)
-class Add(Message[int]):
-    n: int
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 import pytest
+from common import log, now
 from returns.result import Failure
 from worlds import World
 
@@ -33,17 +34,6 @@ from effactor.errors import (
 )
 from effactor.programs._sending import free_ask
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-def now() -> float:
-    return asyncio.get_running_loop().time()
 
 
 @dataclass(frozen=True)

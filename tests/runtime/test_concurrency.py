@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Run, outcome, until
 
 from effactor import events
 from effactor.actors._actor import Actor
@@ -32,7 +33,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
+    from collections.abc import AsyncIterator, Coroutine, Iterator
 
     from worlds import World
 
@@ -62,13 +63,6 @@ class Again(Message[Any]):
 
     seconds: float = 0.0
     depth: int = 1
-
-
-@dataclass(frozen=True)
-class Run(Message[Any]):
-    """Await `what(actor)`."""
-
-    what: Any
 
 
 @dataclass(frozen=True)
@@ -169,21 +163,6 @@ async def after(seconds: float, coroutine: Any) -> Any:
 
 def begin(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
     return asyncio.ensure_future(coroutine)
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    for _ in range(10_000):
-        if condition():
-            return
-        await asyncio.sleep(0.1)
-    raise AssertionError(condition)
-
-
-async def outcome(ask: Awaitable[Any]) -> Any:
-    try:
-        return await ask
-    except Exception as error:  # whatever it is, the test looks at it
-        return error
 
 
 # ------------------------------------------------------------ overlap

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Tick, log
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
 from effactor.actors._context import Cancellable
 from effactor.actors._handler import handler
-from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
@@ -20,22 +19,11 @@ from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.run import simulate
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-log: list[Any] = []
 START = [0.0]
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 def now() -> int:
     return round(asyncio.get_running_loop().time() - START[0])
-
-
-@dataclass(frozen=True)
-class Tick(Message[None]):
-    n: int = 0
 
 
 class Clock(Actor[Any]):

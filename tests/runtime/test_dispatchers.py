@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never
 
 import pytest
+from common import Refused
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor.actors._actor import Actor
@@ -23,10 +24,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
-
-
-class Refused(Exception):
-    """A declared failure."""
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Add, Refused, log
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -29,17 +30,6 @@ if TYPE_CHECKING:
     from worlds import World
 
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-class Refused(Exception):
-    """A failure that a message declares."""
 
 
 @dataclass(frozen=True)
@@ -413,11 +403,6 @@ def test_the_simulator_records_its_life() -> None:
 
 
 # ---------------------------------------------------------------- explored
-
-
-@dataclass(frozen=True)
-class Add(Message[int]):
-    n: int
 
 
 class Total(Actor[Add]):

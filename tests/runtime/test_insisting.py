@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import log
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -18,13 +19,6 @@ from effactor.errors import ActorStopped, AskCancelled
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_call
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 @dataclass(frozen=True)

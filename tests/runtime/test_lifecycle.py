@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import log
 from worlds import ImpatientLoop, World, in_one_world
 
 from effactor import events
@@ -30,13 +31,6 @@ from effactor.programs._environment import free_log, free_sleep
 from effactor.programs._lifecycle import free_join, free_lookup, free_spawn, free_stop
 from effactor.programs._sending import free_ask, free_tell
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
+from common import Open
 from worlds import ImpatientLoop, World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -540,11 +541,6 @@ async def test_mail_survives_a_restart(system: ActorSystem) -> None:
         await produce(ref)
         await first
         assert await finished(ref) == [1.0, "a", "break", "b", "break", "c", "d"]
-
-
-@dataclass(frozen=True)
-class Open(Message[None]):
-    pass
 
 
 class Shop(Actor[Any]):

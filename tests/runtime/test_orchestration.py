@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Refused, log
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -21,17 +22,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.run import simulate
 from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-class Refused(Exception):
-    """A failure that a message declares."""
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import outcome, until
 
 from effactor import events
 from effactor.actors._actor import Actor
@@ -24,7 +25,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Coroutine
 
     from worlds import World
 
@@ -96,21 +97,6 @@ class Worker(Actor[Any]):
 
 def paths(path: str, size: int) -> list[str]:
     return [f"{path}/{n}" for n in range(1, size + 1)]
-
-
-async def outcome(ask: Awaitable[Any]) -> Any:
-    try:
-        return await ask
-    except Exception as error:  # whatever it is, the test looks at it
-        return error
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    for _ in range(10_000):
-        if condition():
-            return
-        await asyncio.sleep(0.1)
-    raise AssertionError(condition)
 
 
 def begin(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
+from common import now
 from returns.result import Failure
 from worlds import ImpatientLoop, World, in_one_world
 
@@ -112,10 +113,6 @@ async def later(awaitable: Any) -> Any:
     task = asyncio.ensure_future(awaitable)
     await asyncio.sleep(0.1)
     return task
-
-
-def now() -> float:
-    return asyncio.get_running_loop().time()
 
 
 # ---------------------------------------------------------------- the modes

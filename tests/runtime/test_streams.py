@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Run
 from returns.maybe import Nothing, Some
 
 from effactor.actors._actor import Actor
@@ -1276,13 +1277,6 @@ def test_the_items_of_a_simulated_run_are_in_its_trace() -> None:
 
 
 # ---------------------------------------------------------------- ephemeral children
-
-
-@dataclass(frozen=True)
-class Run(Message[Any]):
-    """Asks to run a function of the actor itself."""
-
-    what: Any
 
 
 class Parent(Actor[Run]):

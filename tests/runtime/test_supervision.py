@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
+from common import log
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -40,13 +41,6 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-log: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import Tick, log
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -23,18 +24,6 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.scenario.run import simulate
 from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-@dataclass(frozen=True)
-class Tick(Message[None]):
-    n: int = 0
 
 
 @dataclass(frozen=True)

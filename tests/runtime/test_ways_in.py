@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import log
 from worlds import World, in_one_world
 
 from effactor.actors._actor import Actor
@@ -18,13 +19,6 @@ from effactor.actors._stopping import StopMode, StopPolicy
 from effactor.errors import ActorNotFound, ActorStopped
 from effactor.programs._sending import free_ask
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[Any] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
 
 
 @dataclass(frozen=True)

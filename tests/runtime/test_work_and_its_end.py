@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from common import log, now
 from worlds import World
 
 from effactor.actors._actor import Actor
@@ -24,17 +25,6 @@ from effactor.programs._program import Program
 from effactor.programs._race import race
 from effactor.programs._sending import free_ask
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-log: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _fresh_log() -> None:
-    log.clear()
-
-
-def now() -> float:
-    return asyncio.get_running_loop().time()
 
 
 @dataclass(frozen=True)

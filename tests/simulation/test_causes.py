@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import anyio
 import pytest
+from common import Get, Put
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
 from effactor.faults._budget import Faults
@@ -24,16 +24,6 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    pass
-
-
-@dataclass(frozen=True)
-class Put(Message[None]):
-    n: int
 
 
 class Counter(Actor[Get | Put]):

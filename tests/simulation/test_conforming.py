@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import worlds
+from common import Get, Put
 from conformance.conform import NotConforming, conform
 from conformance.recording import LiveRecording, Occurrence, record
 
@@ -41,16 +42,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     Body = Callable[[ActorSystem], Awaitable[Any]]
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    pass
-
-
-@dataclass(frozen=True)
-class Put(Message[None]):
-    n: int
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Get, Put
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -28,16 +29,6 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    pass
-
-
-@dataclass(frozen=True)
-class Put(Message[None]):
-    n: int
 
 
 class Counter(Actor[Get | Put]):

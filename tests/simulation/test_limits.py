@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import time
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
 import worlds
+from common import Put
 from conformance.conform import NotConforming, conform
 from conformance.recording import record
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.actors._message import Message
 from effactor.errors import AskTimeout, Livelock
 from effactor.events import SystemEvent
 from effactor.programs._do import Do, program
@@ -29,11 +28,6 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-
-@dataclass(frozen=True)
-class Put(Message[None]):
-    n: int
 
 
 class Slow(Actor[Put]):

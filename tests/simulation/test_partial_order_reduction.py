@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Add
 from counted_calls import calls_in
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
 
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskTimeout
 from effactor.programs._do import Do, program
@@ -35,13 +34,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-
-@dataclass(frozen=True)
-class Add(Message[int]):
-    """Append a number; answers how many there are."""
-
-    n: int
 
 
 class Log(Actor[Add]):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import Get
 from effort import scaled
 from simulation.comparing import Comparison
 from simulation.generated import Add, Double, Nap, Node, generated, one_by_one
@@ -35,11 +36,6 @@ if TYPE_CHECKING:
 
 SAMPLING = ("random", "pos", "pct", "pct(2)", "portfolio")
 ALL = (*SAMPLING, "deviations", "deviations(3)", "exhaustive", "dpor")
-
-
-@dataclass(frozen=True)
-class Get(Message[int]):
-    """Read."""
 
 
 @dataclass(frozen=True)

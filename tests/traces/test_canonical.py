@@ -12,11 +12,12 @@ from decimal import Decimal
 from enum import Enum, Flag
 from functools import partial
 from pathlib import PurePosixPath, PureWindowsPath
-from typing import Any, NamedTuple
+from typing import Any
 from uuid import UUID
 
 import attrs
 import pytest
+from common import NoStock, Point
 from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import BaseModel
@@ -50,11 +51,6 @@ class Inc(BaseModel, Message[int]):
     amount: int
 
 
-class Point(NamedTuple):
-    x: int
-    y: int
-
-
 class Colour(Enum):
     RED = 1
 
@@ -66,10 +62,6 @@ class Right(Flag):
 
 class Sku(str):
     __slots__ = ()
-
-
-class NoStock(Exception):
-    """Declared by nobody."""
 
 
 class Silent:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any
 
 import attrs
 import pytest
+from common import Point
 from pydantic import BaseModel, Field
 
 from effactor._quoting import error_text, quoted
@@ -55,11 +56,6 @@ class Heir(Login):
     """Its repr is that of its base, which knows nothing of its own fields."""
 
     pin: str = "4000"
-
-
-class Point(NamedTuple):
-    x: int
-    y: int
 
 
 class Texts(list[str]):

@@ -12,11 +12,12 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from enum import Enum
 from html import unescape
-from typing import Any, NamedTuple
+from typing import Any
 from uuid import UUID
 
 import attrs
 import pytest
+from common import NoStock, Point
 from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import BaseModel, SecretStr
@@ -54,17 +55,8 @@ class Inc(BaseModel, Message[int]):
     secret: SecretStr
 
 
-class Point(NamedTuple):
-    x: int
-    y: int
-
-
 class Colour(Enum):
     RED = 1
-
-
-class NoStock(Exception):
-    """Nothing on the shelf."""
 
 
 class Till(Actor):

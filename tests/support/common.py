@@ -1,0 +1,145 @@
+"""Messages, errors, actors and helpers that many modules of tests use."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import pytest
+from worlds import World
+
+from effactor import Actor, Effect, Exit, Message, handler
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+log: list[Any] = []
+"""What the actors and programs of a test have done; empty when a test begins."""
+
+
+def pytest_runtest_setup() -> None:
+    log.clear()
+
+
+class Broken(Exception):
+    pass
+
+
+class Lost(Exception):
+    pass
+
+
+class NoStock(Exception):
+    pass
+
+
+class Refused(Exception):
+    pass
+
+
+class Point(NamedTuple):
+    x: int
+    y: int
+
+
+@dataclass(frozen=True)
+class Get(Message[int]):
+    pass
+
+
+@dataclass(frozen=True)
+class Put(Message[None]):
+    n: int
+
+
+@dataclass(frozen=True)
+class Add(Message[int]):
+    n: int
+
+
+@dataclass(frozen=True)
+class Open(Message[None]):
+    pass
+
+
+@dataclass(frozen=True)
+class Tick(Message[None]):
+    n: int = 0
+
+
+@dataclass(frozen=True)
+class Run(Message[Any]):
+    what: Any
+
+
+@dataclass(frozen=True)
+class Sql(Effect[list[str]]):
+    query: str
+
+
+@dataclass(frozen=True)
+class Count(Effect[int]):
+    of: str
+
+
+@dataclass(frozen=True)
+class Work(Message[str]):
+    text: str
+    seconds: float = 0
+
+
+class Worker(Actor[Work]):
+    @handler
+    async def work(self, message: Work) -> str:
+        log.append(f"begin {message.text}")
+        await asyncio.sleep(message.seconds)
+        log.append(f"end {message.text}")
+        return message.text
+
+
+def now() -> float:
+    return asyncio.get_running_loop().time()
+
+
+async def outcome(ask: Awaitable[Any]) -> Any:
+    """Return the reply, or the error."""
+    try:
+        return await ask
+    except Exception as error:
+        return error
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    for _ in range(10_000):
+        if condition():
+            return
+        await asyncio.sleep(0.1)
+    raise AssertionError(condition)
+
+
+def refused(*parts: str) -> Any:
+    """Expect a `TypeError` whose message has these parts, in this order."""
+    return pytest.raises(TypeError, match=".*".join(re.escape(part) for part in parts))
+
+
+def run(world: World, value: Any) -> Any:
+    """Run a program in a world."""
+
+    async def body(system: ActorSystem) -> Any:
+        return await system.run_free(value)
+
+    return world.run(body)
+
+
+def timed(world: World, value: Any) -> tuple[Exit[Any, Any], float]:
+    """Run a program in a world; return how it ended, and the seconds that it took."""
+
+    async def body(system: ActorSystem) -> Any:
+        clock = asyncio.get_running_loop().time
+        before = clock()
+        outcome = await system.run_free(value.exit())
+        return outcome, clock() - before
+
+    measured: tuple[Exit[Any, Any], float] = world.run(body)
+    return measured
