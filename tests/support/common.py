@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import pytest
 from worlds import World
 
-from effactor import Actor, Effect, Exit, Message, handler
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, Effect, Message, handler
+from effactor.programs._exits import Exit
 
 log: list[Any] = []
 """What the actors and programs of a test have done; empty when a test begins."""
