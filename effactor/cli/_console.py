@@ -1,38 +1,23 @@
-"""What the command prints: results, errors, logs and progress; and its exit statuses."""
+"""What the command prints: results, errors, logs and progress; and its exit statuses.
+
+`effactor --help` loads this module, so rich is imported only where it is used.
+"""
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import os
 import sys
-import sysconfig
-import traceback
 from contextlib import contextmanager, redirect_stdout, suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TextIO, cast
 
 import click
-from rich.console import Console
-from rich.progress import (
-    BarColumn,
-    MofNCompleteColumn,
-    Progress,
-    ProgressColumn,
-    SpinnerColumn,
-    Task,
-    TextColumn,
-    TimeElapsedColumn,
-)
-from rich.text import Text
 from typing_extensions import override
 
 from effactor._quoting import printable
-from effactor.errors import EffactorError
-from effactor_interpreters.fibers.signals import OWN_FOLDERS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Generator
 
     from rich.console import RenderableType
 
@@ -50,59 +35,6 @@ class WrongInput(click.ClickException):
     """What the user gave cannot be used; the message says why, in one line."""
 
     exit_code = WRONG_INPUT
-
-
-_STDLIB: Final = sysconfig.get_paths()["stdlib"] + os.sep
-_MACHINERY: Final = (
-    *OWN_FOLDERS,
-    str(Path(asyncio.__file__).parent) + os.sep,
-    str(Path(click.__file__).parent) + os.sep,
-    f"{_STDLIB}contextlib.py",
-    "<frozen",
-)
-
-
-def useful(error: BaseException) -> str:
-    """Write an exception as Python does, with the frames of the user's code only.
-
-    Returns:
-        The text. An exception that no line of the user's had a part in keeps all
-        its frames, unless effactor raised it on purpose.
-    """
-    found = traceback.TracebackException.from_exception(error)
-    everything = list(_all(found))
-    theirs = [[f for f in e.stack if not f.filename.startswith(_MACHINERY)] for e in everything]
-    if any(theirs) or isinstance(error, EffactorError):
-        for exception, frames in zip(everything, theirs, strict=True):
-            exception.stack[:] = frames
-    return "".join(found.format()).rstrip()
-
-
-def _all(found: traceback.TracebackException) -> Iterator[traceback.TracebackException]:
-    yield found
-    for other in (found.__cause__, found.__context__, *(found.exceptions or ())):
-        if other is not None:
-            yield from _all(other)
-
-
-def place(error: BaseException) -> str:
-    """Say in which line of the user's code an exception was raised.
-
-    Returns:
-        Text such as `shop.py, line 41`; empty if no line of the user's is known.
-    """
-    if isinstance(error, SyntaxError):
-        return f"{_near(error.filename or '?')}, line {error.lineno}"
-    for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        file = frame.filename
-        if not file.startswith((*_MACHINERY, _STDLIB)) and "site-packages" not in file:
-            return f"{_near(file)}, line {frame.lineno}"
-    return ""
-
-
-def _near(file: str) -> str:
-    path = Path(file)
-    return str(path.relative_to(Path.cwd())) if path.is_relative_to(Path.cwd()) else file
 
 
 _WIDTH: Final = 120  # of a file or a pipe, which has none of its own
@@ -251,14 +183,6 @@ def show_log(level: str) -> None:
     logging.basicConfig(level=level.upper(), handlers=[log])
 
 
-class _Speed(ProgressColumn):
-    """How many a second."""
-
-    @override
-    def render(self, task: Task) -> Text:
-        return Text("" if task.speed is None else f"{task.speed:,.0f}/s", style="cyan")
-
-
 @contextmanager
 def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
     """Show progress on stderr while the block runs, if that is a terminal.
@@ -266,14 +190,23 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
     Args:
         total: The total number; None if unknown.
     """
+    from rich import progress as bars
+    from rich.console import Console
+    from rich.text import Text
+
+    class Speed(bars.ProgressColumn):
+        @override
+        def render(self, task: bars.Task) -> Text:
+            return Text("" if task.speed is None else f"{task.speed:,.0f}/s", style="cyan")
+
     console = Console(stderr=True)
-    bar = Progress(
-        SpinnerColumn(),
-        TextColumn("{task.description}", markup=False),
-        BarColumn(),
-        MofNCompleteColumn(),
-        _Speed(),
-        TimeElapsedColumn(),
+    bar = bars.Progress(
+        bars.SpinnerColumn(),
+        bars.TextColumn("{task.description}", markup=False),
+        bars.BarColumn(),
+        bars.MofNCompleteColumn(),
+        Speed(),
+        bars.TimeElapsedColumn(),
         console=console,
         disable=not console.is_terminal,
         transient=True,

@@ -16,14 +16,15 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 _COMMANDS: Final = {
-    "run": "Run a program on asyncio.",
-    "simulate": "Search a scenario for race conditions and deadlocks.",
-    "replay": "Replay a failure from its token.",
-    "dry-run": "Show what a program would do, without running it.",
-    "flow": "Check, draw and convert flows in YAML or JSON.",
-    "worker": "Run the agents of a stream processing app.",
-    "topics": "Show the state of topics on a Redis server.",
+    "run": ("_run", "Run a program on asyncio."),
+    "simulate": ("_simulate", "Search a scenario for race conditions and deadlocks."),
+    "replay": ("_simulate", "Replay a failure from its token."),
+    "dry-run": ("_run", "Show what a program would do, without running it."),
+    "flow": ("_flow", "Check, draw and convert flows in YAML or JSON."),
+    "worker": ("_topics", "Run the agents of a stream processing app."),
+    "topics": ("_topics", "Show the state of topics on a Redis server."),
 }
+"""The module of each subcommand, and its line in the help."""
 
 
 class _Commands(click.Group):
@@ -35,8 +36,8 @@ class _Commands(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         name, command, left = super().resolve_command(ctx, args)
         if name is not None:
-            own = name.replace("-", "_")
-            command = getattr(import_module(f"{__package__}.commands.{own}"), own)
+            module = import_module(f"{__package__}.{_COMMANDS[name][0]}")
+            command = getattr(module, name.replace("-", "_"))
         return name, command, left
 
 
@@ -88,7 +89,7 @@ def cli(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-for _name, _help in _COMMANDS.items():
+for _name, (_, _help) in _COMMANDS.items():
     cli.add_command(click.Command(_name, short_help=_help))
 
 
@@ -109,7 +110,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         console.error("effactor: interrupted")
         return INTERRUPTED
     except Exception as error:
-        from effactor.cli._console import useful
+        from effactor.cli._targets import useful
 
         console.error(useful(error))
         return FOUND

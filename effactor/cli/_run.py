@@ -18,21 +18,11 @@ from rich.text import Text
 
 import effactor.cli._console as console
 from effactor._quoting import printable
-from effactor.cli._console import (
-    FINE,
-    FOUND,
-    INTERRUPTED,
-    WrongInput,
-    level_option,
-    progress,
-    show_log,
-    useful,
-)
-from effactor.cli._targets import Target, check_runnable, load, nearest, perform, program_of
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, level_option
+from effactor.cli._targets import Target, check_runnable, load, nearest, perform, program_of, useful
 from effactor.errors import Livelock, MissingAnswer
 from effactor.programs._exits import Died
 from effactor.traces._formats import jsonable
-from effactor_interpreters.dry_run.interpreter import dry_run as draw
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
@@ -175,14 +165,14 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
 
     Exit status 1 means that an exception was raised.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    show_log(level)
+    console.show_log(level)
     found = load(target)
     lines = None if path is None else Lines(path)
     check_runnable(found, lines)
     outcomes = Outcomes()
     began = time.perf_counter()
     try:
-        with progress(target, None if lines is None else len(lines)) as show:
+        with console.progress(target, None if lines is None else len(lines)) as show:
             answer = asyncio.run(_run(found, lines, outcomes, show))
     except KeyboardInterrupt:
         _say_how_far(outcomes, lines, "interrupted")
@@ -277,6 +267,8 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
 
 
 def _drawn(target: Target, stubs: Any) -> Trace:
+    from effactor_interpreters.dry_run.interpreter import dry_run as draw  # `run` needs none of it
+
     program = program_of(target)
     try:
         return draw(program, answers=stubs)

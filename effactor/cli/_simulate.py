@@ -1,7 +1,8 @@
 """`effactor simulate` and `effactor replay`: try many schedules, or one again.
 
-The text is what stands between the parentheses of `Faults(...)`, where a kind alone stands for
-`kind=True`: `2, crash, drop='/account'`. What cannot be written so is a value in a module.
+The text of `--faults` is what stands between the parentheses of `Faults(...)`, where a kind alone
+stands for `kind=True`: `2, crash, drop='/account'`. What cannot be written so is given as
+MODULE:NAME.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from rich.text import Text
 
 import effactor.cli._console as console
 from effactor._quoting import printable, quoted
-from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, progress, useful
-from effactor.cli._targets import check_scenario, load, nearest
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, progress
+from effactor.cli._targets import check_scenario, load, nearest, useful
 from effactor.errors import BadToken, Violation
 from effactor.faults._budget import Faults
 from effactor_interpreters.simulation.choices.conditions import Conditions, check_reduction

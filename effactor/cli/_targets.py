@@ -1,4 +1,6 @@
-"""Import, check and run what MODULE:NAME names.
+"""The user's code: import, check and run what MODULE:NAME names, and say where it raised.
+
+What `effactor run` takes:
 
 * A program: it is run.
 * A function that makes one. Its parameters say what it wants, by name: `system`, the
@@ -11,25 +13,32 @@
 
 from __future__ import annotations
 
+import asyncio
 import difflib
 import importlib
 import inspect
 import os
 import pkgutil
 import sys
+import sysconfig
+import traceback
 from contextlib import aclosing, closing
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, cast
 
+import click
+
 import effactor.cli._console as console
-from effactor.cli._console import WrongInput, place
+from effactor.cli._console import WrongInput
+from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
 from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.signals import OWN_FOLDERS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
     from types import ModuleType
 
     from effactor.cli._run import Lines
@@ -249,17 +258,7 @@ async def perform(
     lines: Lines | None,
     count: Callable[[str, str], None],
 ) -> Any:
-    """Run a target that `check_runnable` has passed.
-
-    Args:
-        target: What the user named.
-        system: The system.
-        lines: The input, or None.
-        count: Called with the label and the note of each outcome.
-
-    Returns:
-        The result; None if there were outcomes.
-    """
+    """Run a target that `check_runnable` has passed, and count its outcomes if it yields any."""
     made: Any = target.value
     if not is_program(made):
         available = {"system": system, "lines": lines}
@@ -286,3 +285,56 @@ def _labelled(outcome: Any) -> tuple[str, str]:
         label, note = cast("tuple[object, object]", outcome)
         return str(label), str(note)
     return str(outcome), ""
+
+
+_STDLIB: Final = sysconfig.get_paths()["stdlib"] + os.sep
+_MACHINERY: Final = (
+    *OWN_FOLDERS,
+    str(Path(asyncio.__file__).parent) + os.sep,
+    str(Path(click.__file__).parent) + os.sep,
+    f"{_STDLIB}contextlib.py",
+    "<frozen",
+)
+
+
+def useful(error: BaseException) -> str:
+    """Write an exception as Python does, with the frames of the user's code only.
+
+    Returns:
+        The text. An exception that no line of the user's had a part in keeps all
+        its frames, unless effactor raised it on purpose.
+    """
+    found = traceback.TracebackException.from_exception(error)
+    everything = list(_all(found))
+    theirs = [[f for f in e.stack if not f.filename.startswith(_MACHINERY)] for e in everything]
+    if any(theirs) or isinstance(error, EffactorError):
+        for exception, frames in zip(everything, theirs, strict=True):
+            exception.stack[:] = frames
+    return "".join(found.format()).rstrip()
+
+
+def _all(found: traceback.TracebackException) -> Iterator[traceback.TracebackException]:
+    yield found
+    for other in (found.__cause__, found.__context__, *(found.exceptions or ())):
+        if other is not None:
+            yield from _all(other)
+
+
+def place(error: BaseException) -> str:
+    """Say in which line of the user's code an exception was raised.
+
+    Returns:
+        Text such as `shop.py, line 41`; empty if no line of the user's is known.
+    """
+    if isinstance(error, SyntaxError):
+        return f"{_near(error.filename or '?')}, line {error.lineno}"
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        file = frame.filename
+        if not file.startswith((*_MACHINERY, _STDLIB)) and "site-packages" not in file:
+            return f"{_near(file)}, line {frame.lineno}"
+    return ""
+
+
+def _near(file: str) -> str:
+    path = Path(file)
+    return str(path.relative_to(Path.cwd())) if path.is_relative_to(Path.cwd()) else file

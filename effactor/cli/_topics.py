@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from typing import TYPE_CHECKING
 
 import click
 
@@ -10,7 +11,9 @@ import effactor.cli._console as console
 from effactor.cli._console import FINE, WrongInput, level_option, progress, show_log
 from effactor.cli._targets import load, load_module
 from effactor.stream_agents._app import App
-from effactor_interpreters.brokers.redis.broker import Lag, RedisBroker, lag
+
+if TYPE_CHECKING:
+    from effactor_interpreters.brokers.redis.broker import Lag
 
 
 @click.group
@@ -41,8 +44,7 @@ def show_lag(topic: str | None, broker: str) -> int:
         raise WrongInput(str(error)) from None
     shown = [each for each in found if topic in {None, each.topic}]
     if not shown:
-        what = "there is no consumer group" + (f" of {topic}" if topic else "")
-        console.text(what)
+        console.text("there is no consumer group" + (f" of {topic}" if topic else ""))
         return FINE
     from rich.table import Table
 
@@ -56,6 +58,9 @@ def show_lag(topic: str | None, broker: str) -> int:
 
 
 async def _lag(server: str) -> list[Lag]:
+    # Here, because a worker may have another broker.
+    from effactor_interpreters.brokers.redis.broker import RedisBroker, lag
+
     broker = RedisBroker(server)
     try:
         return await lag(broker.session)

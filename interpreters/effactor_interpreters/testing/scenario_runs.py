@@ -18,14 +18,17 @@ import pytest
 from typing_extensions import override
 
 from effactor.errors import BadToken, EffactorError, EscapedEffect, NonDeterminism, Violation
+from effactor_interpreters.simulation.choices.conditions import conditions_of
+from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.sandbox.guard import is_machinery
+from effactor_interpreters.simulation.scenario.arguments import scenario_name
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
-from effactor_interpreters.testing.regressions import Entry, guided, kept
+from effactor_interpreters.testing.regressions import Entry, kept
 from effactor_interpreters.testing.scenarios import AsyncFixtures, make_shared, renew, scenario_of
 from effactor_interpreters.testing.session_summary import Progress
 
@@ -243,19 +246,22 @@ def _again(
     """Run a kept token; return its failure, or note what is to be said of it."""
     where = f"{test}: the saved token {entry.shown}"
     try:
-        run, lost, count, outdated = guided(scenario, entry.token, settings)
+        recording = decode(entry.token, scenario_name(scenario))
+        steps = settings.get("max_steps", MAX_STEPS)
+        run = replay(scenario, entry.token, mode="guided", max_steps=steps)
     except BadToken as error:
         finding.notes.append(f"{where} cannot be replayed: {error.reason}")
         finding.fixed.append(entry)
         return None
-    if outdated:
+    if outdated := _outdated(recording, settings):
         finding.notes.append(f"{where} {outdated}")
         finding.fixed.append(entry)
         return None
     if run.error is not None and not isinstance(run.error, NonDeterminism):
         return failure_of(run, scenario)
     finding.fixed.append(entry)
-    if lost:
+    if lost := run.misaligned:
+        count = len(recording.script.deviations) + len(recording.script.faults)
         finding.notes.append(
             f"{where} DOES NOT MATCH THE CHANGED CODE: {lost} of its {count} deviations and faults "
             "could not be replayed. The rest passes, but the failure may still exist"
@@ -263,6 +269,28 @@ def _again(
     else:
         finding.notes.append(f"{where} no longer causes a failure")
     return None
+
+
+def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
+    """Say what a token has that the test's present conditions exclude."""
+    for name, had, usual in (
+        ("time", recording.time, "bounded"),
+        ("delivery", recording.delivery, "fifo"),
+    ):
+        asked = settings.get(name, usual)
+        if had != asked:
+            return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
+    conditions = conditions_of(
+        "explore",
+        settings.get("faults"),
+        "fifo",
+        lossy=settings.get("lossy", False),
+        duplicating=settings.get("duplicating", False),
+    )
+    for fault in recording.script.faults:
+        if fault.kind != "heal" and fault.kind not in conditions.kinds:
+            return f"contains the fault {fault.kind}, which the test does not allow any more"
+    return ""
 
 
 def _is_finding(error: BaseException) -> bool:

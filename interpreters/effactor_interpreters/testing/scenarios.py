@@ -1,7 +1,8 @@
 """`scenario_of`: a test of pytest or unittest as a scenario, with its fixtures.
 
-The latter are made within the simulation, by pytest itself; so they may use `sim`, and coroutines
-run on the simulation's event loop. pytest has no public way to set a test up again.
+Fixtures of one test are made anew for each schedule, within the simulation and by pytest itself. So
+they may use `sim`, and their coroutines run on the simulation's event loop. pytest has no public
+way to set a test up again, which is why this module uses its private names.
 """
 
 from __future__ import annotations

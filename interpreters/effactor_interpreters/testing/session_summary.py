@@ -1,6 +1,6 @@
-"""Report on a pytest session: progress, findings, saved tokens and the summary.
+"""What a session of pytest reports: progress, findings, and how often a `sometimes` was true.
 
-Hypothesis makes these worlds inside of the test, and they know nothing of pytest.
+`worlds()` notes its hits here, and must work without pytest: so this module does not import it.
 """
 
 from __future__ import annotations
@@ -11,9 +11,7 @@ from dataclasses import dataclass, field
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-import pytest
-
-from effactor_interpreters.testing.regressions import Entry, as_data, change, from_data
+from effactor_interpreters.testing.regressions import Entry, as_data, from_data
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping
@@ -130,77 +128,3 @@ class Progress:
         """Wipe the line away."""
         if self._live and self._width:
             self._write("\r" + " " * self._width + "\r")
-
-
-class Told:
-    """Collects the findings that reports carry.
-
-    Only the process that talks to the user has one: the workers of pytest-xdist send their
-    reports there, so it alone writes files.
-    """
-
-    def __init__(self, config: pytest.Config) -> None:
-        self._config = config
-        self._hits: dict[str, int] = {}
-        self._notes: list[str] = []
-        self._never: list[str] = []
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Take what a test has found."""
-        data: Any = getattr(report, "effactor_finding", None)
-        if data is None:
-            return
-        finding = finding_of(data)
-        self._notes += finding.notes
-        if report.passed:
-            for name, count in finding.hits.items():
-                self._hits[name] = self._hits.get(name, 0) + count
-        self._keep(report, finding)
-
-    def _keep(self, report: pytest.TestReport, finding: Finding) -> None:
-        if not finding.failed and not finding.fixed:
-            return
-        test_file = self._config.rootpath / report.nodeid.partition("::")[0]
-        forget = self._config.getoption("effactor_forget_fixed")
-        drop = finding.fixed if forget else []
-        try:
-            change(test_file, add=finding.failed, drop=drop)
-        except OSError as error:
-            self._notes.append(f"{report.nodeid}: its tokens cannot be saved: {error}")
-            return
-        self._notes += [f"{entry.test}: deleted the token {entry.shown}" for entry in drop]
-        if finding.fixed and not forget:
-            self._notes.append("to delete such tokens, run: pytest --effactor-forget-fixed")
-
-    def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Fail a session in which a `sometimes` was never true."""
-        stopped = session.shouldstop or session.shouldfail
-        self._never = [] if stopped else [name for name, count in self._hits.items() if not count]
-        if self._never and session.exitstatus == pytest.ExitCode.OK:
-            session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        reporter = self._config.pluginmanager.get_plugin("terminalreporter")
-        if reporter is not None:
-            for name in self._never:
-                reporter.stats.setdefault("error", []).append(_never(name))
-
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Tell the notes."""
-        if self._notes:
-            terminalreporter.section("effactor", yellow=True)
-            for note in dict.fromkeys(self._notes):
-                terminalreporter.write_line(note, yellow=True)
-
-
-def _never(name: str) -> pytest.TestReport:
-    said = (
-        f"{name!r} must happen sometimes, but it did not happen in any schedule of this session; "
-        "the tests may miss this case, or need more schedules"
-    )
-    return pytest.TestReport(
-        nodeid=f"effactor: never {name!r}",
-        location=("", None, f"the session: never {name!r}"),
-        keywords={},
-        outcome="failed",
-        longrepr=said,
-        when="teardown",
-    )
