@@ -6,7 +6,7 @@ Capabilities", 2024. A layer is a flow.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import reduce
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
 from typing_extensions import TypeVar, override
 
 from effactor._arguments import check_type, count, seconds
+from effactor._lazy import public_names
 from effactor._quoting import quoted
 from effactor.agents._system import AHEAD, AgentSystem
 from effactor.flow._arguments import is_flow
@@ -22,8 +23,6 @@ from effactor.flow._flow import Flow
 from effactor.flow._loops import agent, pure
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from typing_extensions import TypeIs
 
     from effactor.actors._actor import Actor
@@ -32,6 +31,9 @@ if TYPE_CHECKING:
     from effactor.agents._task import Assignment
 
 __all__ = ["Directed", "LayerOutput", "MoASystem", "moa_layer", "moa_tree"]
+
+if not TYPE_CHECKING:
+    __getattr__, __dir__ = public_names(__name__)
 
 R = TypeVar("R")
 T = TypeVar("T")
@@ -128,10 +130,8 @@ def moa_layer(
     limit = seconds("moa_layer", "timeout", timeout)
     if limit is not None:
         members = [member.timeout(limit) for member in members]
-    proposing = at_least(min_success, *members)
-    return (
-        pure(directed).flat_map(proposing).flat_map(_flow_of("aggregator", aggregator)).map(output)
-    )
+    proposing = pure(directed).flat_map(at_least(min_success, *members))
+    return proposing.flat_map(_flow_of("aggregator", aggregator)).map(output)
 
 
 @overload
@@ -158,6 +158,9 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
     return reduce(lambda above, layer: above.flat_map(layer), given).map(result)
 
 
+# Written flows name these three, so every `Registry` contains them.
+
+
 def directed(given: Any) -> Any:
     """Convert the output of the previous layer to the input of the proposers."""
     if not _is_output(given):
@@ -168,11 +171,7 @@ def directed(given: Any) -> Any:
 
 
 def output(answer: Any) -> LayerOutput[Any]:
-    """Convert the result of an aggregator to a layer's output.
-
-    Returns:
-        The output; without a directive if the aggregator gave none.
-    """
+    """Convert the result of an aggregator to a layer's output."""
     return answer if _is_output(answer) else LayerOutput(answer)
 
 
@@ -194,10 +193,7 @@ def _is_output(value: object) -> TypeIs[LayerOutput[Any]]:
 def _flow_of(argument: str, member: Member) -> Flow[Any, Any]:
     if is_flow(member):
         return member
-    if not callable(member):
-        raise TypeError(
-            f"moa_layer: {argument} must be an agent class or a flow, got {quoted(member)}"
-        )
+    check_type("moa_layer", argument, member, Callable, "an agent class or a flow")
     found: Flow[Any, Any] = agent(member)
     return found
 
@@ -215,11 +211,8 @@ class MoASystem:
         Args:
             agent_system: The agent system; None creates a new one.
         """
-        given: Any = agent_system
-        if given is not None and not isinstance(given, AgentSystem):
-            raise TypeError(
-                f"MoASystem: agent_system must be an AgentSystem, got {quoted(given)}; leave it out"
-            )
+        kind, hint = AgentSystem | None, "; leave it out"
+        check_type("MoASystem", "agent_system", agent_system, kind, "an AgentSystem", hint)
         self.agent_system: AgentSystem = AgentSystem() if agent_system is None else agent_system
 
     async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - the word of agents

@@ -7,10 +7,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._windows import tumbling
+from effactor.stream_agents import App, Record, StreamT, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

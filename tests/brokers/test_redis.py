@@ -16,7 +16,7 @@ import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import ImpatientLoop
 
-from effactor import streams
+from effactor import stream_agents
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
 from effactor.stream_agents._app import App
@@ -184,12 +184,12 @@ def test_no_output_of_an_agent_is_lost_in_silence(
 ) -> None:
     async def main() -> Any:
         broker = RedisBroker(RedisModel(), capacity=3)
-        app = streams.App("shop", broker=broker)
+        app = stream_agents.App("shop", broker=broker)
         numbers = app.topic("numbers", value_type=int)
         doubles = app.topic("doubles", value_type=int, partitions=partitions)
 
         @app.agent(numbers, name="double", sink=[doubles])
-        async def double(stream: streams.StreamT[int]) -> AsyncIterator[int]:
+        async def double(stream: stream_agents.StreamT[int]) -> AsyncIterator[int]:
             async for number in stream:
                 yield 2 * number
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 WORK = """
     import asyncio, signal
-    from effactor import streams as faust
+    from effactor import stream_agents as faust
 
     app = faust.App("sums")
 

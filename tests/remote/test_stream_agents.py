@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import streams as faust
+from effactor import stream_agents as faust
 from effactor.errors import ActorStopped
 
 if TYPE_CHECKING:

@@ -32,7 +32,7 @@ def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callabl
     package.mkdir()
     for name, code in zip(NAMES, PROGRAMS, strict=True):
         ours = code.replace("import faust\n", "")
-        (package / f"{name}.py").write_text(f"from effactor import streams as faust\n{ours}")
+        (package / f"{name}.py").write_text(f"from effactor import stream_agents as faust\n{ours}")
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     yield lambda name: import_module(f"examples.{name}")
     for name in [name for name in sys.modules if name.partition(".")[0] == "examples"]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import TypeVar
 
-import effactor.actors._envelope as cancellation
+import effactor.actors._envelope as envelope
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound="Future[Any]")
 
 
-class CancellationToken(cancellation.CancellationToken):
-    """Cancels a message, its handler and linked futures; see `effactor.actors.CancellationToken`."""
+class CancellationToken(envelope.CancellationToken):
+    """An `effactor.actors.CancellationToken` that also cancels linked futures."""
 
     __slots__ = ()
 
