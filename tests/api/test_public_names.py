@@ -1,4 +1,4 @@
-"""Public modules show their public names and nothing else, and each name loads."""
+"""Each public name has one home, and public modules show their public names and nothing else."""
 
 from __future__ import annotations
 
@@ -8,60 +8,107 @@ import pkgutil
 import subprocess
 import sys
 import textwrap
+from collections import defaultdict
 from itertools import takewhile
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 import effactor
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import ActorSystem
+from effactor.interpreters import Simulation, simulate
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-# They have the names of `effactor` by topic.
-TOPICS = [
-    *("actors", "concurrency", "coordination", "effects", "envelopes", "lifecycle", "mailboxes"),
-    *("middleware", "operations", "outcomes", "resources", "schedules", "supervision"),
-    "virtual_actors",
+COMMON = """
+Program Free Pure FlatMap Do program pure fail from_result run_free Succeeded FailedWith Died
+Interrupted free_ask free_tell free_stop free_join free_spawn free_lookup free_watch free_unwatch
+free_self free_sleep free_now free_random free_uuid free_log free_call zip_ gather traverse race
+at_least bracket scoped catch Effect perform handle on recurs spaced exponential Actor ActorRef
+ActorSystem Message handler pool Terminated SendOptions Middleware Mailbox MemoryMailbox
+FastMailbox ThreadedMailbox OneForOneStrategy AllForOneStrategy Directive StopMode StopPolicy
+AfterIdle AfterMessage VirtualActorRegistry RegistryStore EffactorError AskFailed AskTimeout
+ActorStopped HandlerFailed Unhandled MailboxFull MessageDropped AskLost NonDeterminism
+EscapedEffect Deadlock Failed Timeout
+"""
+PARTS = [
+    *("actors", "agents", "consistency", "coordination", "errors", "events", "faults", "flow"),
+    *("interpreters", "middleware", "moa", "programs", "schedules", "stream_agents", "streams"),
+    *("testing", "topics", "traces"),
 ]
+HOMES: list[Any] = [importlib.import_module(f"effactor.{part}") for part in PARTS]
+# They keep the names of other libraries, whatever effactor calls these things.
+COMPAT: list[Any] = [
+    importlib.import_module(f"effactor.compat.{part}") for part in ("autogen", "messaging")
+]
+MODULES: list[Any] = [effactor, *HOMES, *COMPAT]
 
 
-def public_modules() -> Iterator[Any]:
-    yield effactor
-    for found in pkgutil.iter_modules(effactor.__path__):
-        if found.name != "__main__":
-            module = importlib.import_module(f"effactor.{found.name}")
-            if hasattr(module, "__all__"):
-                yield module
+def test_effactor_has_the_80_common_names() -> None:
+    assert sorted(effactor.__all__) == sorted(COMMON.split())
+    assert len(effactor.__all__) == 80
 
 
-MODULES = list(public_modules())
+def test_each_name_has_one_home() -> None:
+    homes = defaultdict[tuple[str, int], list[str]](list)
+    for part, module in zip(PARTS, HOMES, strict=True):
+        for name in module.__all__:
+            homes[name, id(getattr(module, name))].append(part)
+    assert {name: parts for (name, _), parts in homes.items() if len(parts) > 1} == {
+        # What `explore` takes, and what `dry_run` returns.
+        "Faults": ["faults", "interpreters"],
+        "Trace": ["interpreters", "traces"],
+    }
+    assert [
+        name for name in effactor.__all__ if (name, id(getattr(effactor, name))) not in homes
+    ] == []
+
+
+def test_no_two_public_classes_have_the_same_name() -> None:
+    classes = defaultdict[str, set[type]](set)
+    for module in HOMES:
+        for name in module.__all__:
+            if isinstance(value := getattr(module, name), type):
+                classes[name].add(value)
+    assert {name: found for name, found in classes.items() if len(found) > 1} == {}
+
+
+def test_all_other_modules_begin_with_an_underscore() -> None:
+    found = {each.name for each in pkgutil.walk_packages(effactor.__path__, "effactor.")}
+    assert {name for name in found if "._" not in name} == {
+        *(module.__name__ for module in (*HOMES, *COMPAT)),
+        *("effactor.cli", "effactor.compat", "effactor.consistency.models"),
+    }
+
+
+def test_a_system_shows_only_its_documented_attributes() -> None:
+    documented = {
+        *("name", "events", "dead_letters", "actors", "waiting_messages", "spawn", "get_actor"),
+        *("ask", "tell", "stop", "publish", "messages", "items", "save_state", "load_state"),
+        *("run_free", "shutdown", "serve"),
+    }
+
+    async def main() -> set[str]:
+        async with ActorSystem("shop") as system:
+            return {name for name in dir(system) if not name.startswith("_")}
+
+    assert asyncio.run(main()) == documented
+    assert [name for name in documented if not getattr(ActorSystem, name).__doc__] == []
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
 def test_a_public_module_shows_its_public_names(module: Any) -> None:
-    parts = [each.__name__.removeprefix("effactor.") for each in MODULES[1:]]
-    shown = [*module.__all__, *(parts if module is effactor else [])]
+    shown = [*module.__all__, *(PARTS if module is effactor else [])]
     assert len({*shown}) == len(shown)
-    assert dir(module) == sorted(shown)
+    assert [name for name in dir(module) if not name.startswith("_")] == sorted(shown)
     assert all(getattr(module, name) is not None for name in shown)
     with pytest.raises(AttributeError, match=f"module '{module.__name__}' has no attribute 'no'"):
         _ = module.no
 
 
-@pytest.mark.parametrize("topic", TOPICS)
-def test_a_name_means_the_same_in_its_topic(topic: str) -> None:
-    module = getattr(effactor, topic)
-    for name in {*module.__all__} & {*effactor.__all__}:
-        assert getattr(module, name) is getattr(effactor, name)
-
-
-@pytest.mark.parametrize("topic", TOPICS)
-def test_the_example_of_a_topic_runs(topic: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    text = getattr(effactor, topic).__doc__.partition("::\n")[2]
+@pytest.mark.parametrize("part", ["actors", "coordination", "middleware", "schedules"])
+def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    text = getattr(effactor, part).__doc__.partition("::\n")[2]
+    assert "import" in text
     lines = takewhile(lambda line: line[:4].isspace() or not line, text.splitlines())
     example = ModuleType("example")  # actors look for the types in their annotations there
     monkeypatch.setitem(sys.modules, "example", example)

@@ -3,41 +3,21 @@
 from __future__ import annotations
 
 import re
+from importlib import import_module
 from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-import effactor
-import effactor.actors
-import effactor.agents
-import effactor.compat.autogen
-import effactor.compat.messaging
-import effactor.coordination
-import effactor.flow
-import effactor.middleware
-import effactor.moa
-import effactor.schedules
-import effactor.topics
-from effactor.actors._actor import Actor, ActorContext
-from effactor.actors._context import Cancellable
-from effactor.actors._envelope import CancellationToken
-from effactor.actors._ref import ActorRef
-from effactor.agents._agent import AgentActor
-from effactor.agents._run import AgentRun
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import TaskResult
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
-from effactor.flow._flow import Flow
+from effactor import Actor, ActorRef, Program
+from effactor.actors import ActorContext, Cancellable, CancellationToken
+from effactor.agents import AgentActor, AgentRun, AgentSystem, TaskResult
+from effactor.coordination import Deferred, Queue, Semaphore
+from effactor.flow import Flow
 from effactor.moa import MoASystem
-from effactor.programs._fork import Fiber
-from effactor.programs._program import Program
-from effactor.programs._replies import Replies
-from effactor.programs._sending import Timer
-from effactor.schedules._schedule import Schedule
+from effactor.programs import Fiber, Replies, Timer
+from effactor.schedules import Schedule
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,16 +30,15 @@ CLASSES = (
     *(Actor, ActorContext, ActorRef, Cancellable, CancellationToken, Replies),
     *(Flow, AgentActor, AgentRun, AgentSystem, TaskResult, MoASystem),
 )
-PUBLIC = {
-    *(*effactor.__all__, *effactor.agents.__all__),
-    *(*effactor.flow.__all__, *effactor.moa.__all__, *effactor.compat.messaging.__all__),
-    *(*effactor.compat.autogen.__all__, *effactor.topics.__all__),
-}
-# Examples import these names from their modules, not from `effactor`.
-TOPICS = (
-    *(effactor.actors, effactor.actors, effactor.schedules),
-    *(effactor.coordination, effactor.middleware),
+MODULES = (
+    *("programs", "schedules", "coordination", "actors", "topics", "errors", "middleware"),
+    *("agents", "flow", "moa", "compat.autogen", "compat.messaging"),
 )
+PUBLIC: set[str] = {
+    name
+    for module in ("effactor", *(f"effactor.{each}" for each in MODULES))
+    for name in import_module(module).__all__
+}
 
 _FENCE = re.compile(r"^```(python|pycon)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 # The builder of the documentation would fill in a title; an editor or a code host does not.
@@ -76,6 +55,19 @@ NOT_SHOWN = {
     "Step": "what a block yields; only type checkers see it",
     "flatMap": "another name of bind",
     "unwatch": "does what free_unwatch does, which is shown",
+    **dict.fromkeys(
+        ("AskEphemeral", "AskStream", "Call", "Join", "Lookup", "Now", "Random", "Self", "Sleep"),
+        "an operation, like Ask, which is shown",
+    ),
+    **dict.fromkeys(("Spawn", "Stop", "Tell", "Unwatch", "Uuid", "Watch"), "an operation, too"),
+    **dict.fromkeys(
+        ("ActiveElsewhere", "ChannelClosed", "ChannelFull", "MessageChanged", "ModelFailed"),
+        "an error that no example catches",
+    ),
+    "Undecodable": "an error that no example catches",
+    "Decider": "a type; deciders are shown",
+    "Overflow": "a type; its values are shown",
+    "SkipRepeats": "the guides describe it in words",
     "laws": "for check_all_laws of returns",
     "ShutdownManner": "a type; the modes are shown",
     "ShutdownMode": "a type; the modes are shown",
@@ -171,11 +163,10 @@ def test_a_public_method_is_called_in_an_example(cls: type[Any], name: str) -> N
     assert re.search(rf"(\.|def ){name}\b", CODE), f"no example of {cls.__name__}.{name}"
 
 
-def test_examples_import_names_from_the_modules_of_their_topics() -> None:
-    imported = " ".join(re.findall(r"from effactor import (\([^)]*\)|.*)", CODE))
-    for topic in TOPICS:
-        misplaced = set(topic.__all__) & set(re.findall(r"\w+", imported))
-        assert not misplaced, f"import {misplaced} from {topic.__name__}"
+def test_examples_import_only_from_public_modules() -> None:
+    private = re.compile(r"(?:from|import) effactor(?:_interpreters|[\w.]*\._)[\w.]*")
+    for file in (*PAGES, *ROOT.glob("docs/examples/*/*.py"), *ROOT.glob("notebooks/*.ipynb")):
+        assert private.findall(file.read_text(encoding="utf-8")) == [], file
 
 
 def test_what_need_not_be_shown_exists() -> None:

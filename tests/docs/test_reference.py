@@ -23,10 +23,27 @@ def described(page: str) -> set[Any]:
         given = dict(re.findall(r":([\w-]+): ?(.*)", options))
         exported = getattr(importlib.import_module(module), "__all__", ())
         members = given["members"].split(", ") if given["members"] else exported
-        names |= {(module, name) for name in (*members, *_TYPE.findall(page))}
+        names |= {(module, name) for name in members}
         names -= {(module, name) for name in given.get("exclude-members", "").split(", ")}
+        names |= {(module, name) for name in _TYPE.findall(page)}
     names |= {*_CLASS.findall(page)}
     return {id(getattr(importlib.import_module(module), name)) for module, name in names}
+
+
+def modules() -> list[Any]:
+    found = pkgutil.walk_packages(effactor.__path__, "effactor.")
+    loaded = [importlib.import_module(each.name) for each in found if "._" not in each.name]
+    return [effactor, *(module for module in loaded if hasattr(module, "__all__"))]
+
+
+def test_each_public_module_has_a_page() -> None:
+    titles = {page.read_text(encoding="utf-8").partition("\n")[0] for page in PAGES}
+    assert {f"# {module.__name__}" for module in modules()} <= titles
+
+
+def test_the_page_of_effactor_links_to_each_of_its_names() -> None:
+    page = (PAGES[0].parent / "effactor.md").read_text(encoding="utf-8")
+    assert sorted(re.findall(r"`~effactor\.\w+\.(\w+)`", page)) == sorted(effactor.__all__)
 
 
 def test_each_public_name_is_described_on_one_page() -> None:
@@ -35,9 +52,8 @@ def test_each_public_name_is_described_on_one_page() -> None:
         for value in described(page.read_text(encoding="utf-8")):
             pages[value].append(page.name)
     wrong: dict[str, list[str]] = {}
-    for found in ["", *(f".{each.name}" for each in pkgutil.iter_modules(effactor.__path__))]:
-        module = importlib.import_module(f"effactor{found}")
-        for name in getattr(module, "__all__", ()):
+    for module in modules():
+        for name in module.__all__:
             on = pages[id(getattr(module, name))]
             if len(on) != 1:
                 wrong[f"{module.__name__}.{name}"] = on
