@@ -83,13 +83,13 @@ _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_e
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID", "datetime", "timedelta"),
-    *("TracerProvider", "UnionType"),
+    *("TracerProvider", "UnionType", "deque"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.
 _private = [
     *("Container", "FunctionValue", "Handle", "Iterated", "Messages", "ResultLikeProgram"),
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
-    *("Pulled", "_Record", "_TypeAndKey"),
+    *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "Intake", "OwnDefinition", "Running", "TestedAgent"),
 ]
 # What constructors that users never call name, and aliases of literals.
@@ -98,7 +98,7 @@ _aliases = [
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
-    *("Key", "Plain", "GroupMember", "Sink"),
+    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [
     (r"py:.*", rf"({'|'.join(_elsewhere)})(\..+)?"),

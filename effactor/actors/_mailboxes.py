@@ -65,7 +65,7 @@ class Inbox(ABC):
     """
 
     is_elsewhere: bool = False
-    """Whether messages wait at a server: then all go there, also if the actor is idle."""
+    """Whether messages wait at a server. Then all go there, also if the actor is idle."""
 
     @abstractmethod
     def put(self, item: Queued) -> Queued | Full | Future[None] | None:

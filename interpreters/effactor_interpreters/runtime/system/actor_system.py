@@ -122,12 +122,12 @@ class ActorSystem:
 
     @property
     def name(self) -> str:
-        """The name of the system: the first segment of full paths."""
+        """The name of the system, which is the first segment of full paths."""
         return self._system.name
 
     @property
     def events(self) -> Events:
-        """The events of the system: `system.events.subscribe(print)`."""
+        """The events of the system, as in `system.events.subscribe(print)`."""
         return self._system.events
 
     @property
