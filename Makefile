@@ -59,9 +59,6 @@ $(call groups,core test lint docs bench): $(VENV)/.group-%: $(PACKAGE_READY)
 	$(VENV)/bin/python -m pip install --quiet --group $*
 	@touch $@
 
-# lupa has no wheel for the newest Python, and compiles much sooner without optimisation.
-$(call groups,core): export CFLAGS := -O0 -g0
-
 $(EVERYTHING): $(PACKAGE_READY)
 	$(VENV)/bin/python -m pip install --quiet --group dev
 	@touch $(USER_READY) $(call groups,core test lint docs) $@
@@ -88,8 +85,9 @@ test-all: $(EVERYTHING) redis-server chromium
 durations: $(call groups,test)
 	pytest --quiet --write-durations $(QUICK_PATHS)
 
+# Without the model of Redis: lupa has no wheel for the newest Python, and compiles for minutes.
 test-core: $(call groups,core)
-	$(PYTEST) $(CORE_PATHS) -m "not slow" $(PYTEST_ARGS)
+	$(PYTEST) $(CORE_PATHS) -m "not slow and not redis_model" $(PYTEST_ARGS)
 
 # The runtime uses private parts of asyncio, which are others in each version of Python.
 VERSIONS := 3.11 3.12 3.13 3.14 3.15

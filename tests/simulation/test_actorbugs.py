@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 import threading
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import get_args
 
 import pytest
 from effort import scaled
 
-from benchmarks.actorbugs import BUGS, Bug, Kind, peers, replaying, shrinking, twins
+from benchmarks.actorbugs import BUGS, Bug, Kind, peers, processes, replaying, shrinking, twins
 from benchmarks.actorbugs.__main__ import main
 from benchmarks.actorbugs.replaying import Recorded
 from benchmarks.actorbugs.searching import Search
@@ -22,7 +23,14 @@ from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.scenario.run import simulate
 
-each = pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
+
+def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:
+    marks = {bug.name: pytest.mark.redis_model for bug in processes.BUGS}
+    cases = [pytest.param(bug, id=bug.name, marks=marks.get(bug.name, ())) for bug in bugs]
+    return pytest.mark.parametrize("bug", cases)
+
+
+each = each_of(BUGS)
 
 
 @each
@@ -57,7 +65,7 @@ def test_the_twin_passes(bug: Bug) -> None:
     assert verdict.ok, str(verdict)
 
 
-@pytest.mark.parametrize("bug", [bug for bug in BUGS if bug.faults], ids=lambda bug: bug.name)
+@each_of(bug for bug in BUGS if bug.faults)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
     verdict = explore(bug.scenario, scaled(60), time=bug.time)
     assert verdict.ok, str(verdict)

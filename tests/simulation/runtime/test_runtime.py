@@ -103,8 +103,14 @@ MET: dict[str, tuple[str, ...]] = {
 }
 
 
+MARKS = dict.fromkeys((*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.redis_model)
+each = pytest.mark.parametrize(
+    "scenario", [pytest.param(one, id=one.__name__, marks=MARKS.get(one, ())) for one in SCENARIOS]
+)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
+@each
 def test_every_invariant_holds_in(scenario: Scenario) -> None:
     wanted = MET.get(scenario.__name__, ())
     report = campaign(scenario, MORE.get(scenario, SCHEDULES), until=wanted)
@@ -113,7 +119,7 @@ def test_every_invariant_holds_in(scenario: Scenario) -> None:
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
+@each
 def test_a_token_replays(scenario: Scenario) -> None:
     seen: Counter[str] = Counter()
     run = simulate(with_workload(scenario, 1, seen), seed=1, time="async")
