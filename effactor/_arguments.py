@@ -1,4 +1,4 @@
-"""Check numeric arguments, such as counts and seconds."""
+"""Check arguments: counts, seconds and other numbers, and types."""
 
 from __future__ import annotations
 
@@ -10,13 +10,7 @@ from effactor._quoting import quoted
 
 
 def count(
-    where: str,
-    argument: str,
-    value: Any,
-    least: int = 1,
-    *,
-    most: float = math.inf,
-    hint: str = "",
+    where: str, argument: str, value: Any, least: int = 1, *, most: float = math.inf, hint: str = ""
 ) -> int:
     """Return *value* if it is a whole number within bounds."""
     error: type[Exception] = TypeError

@@ -1,7 +1,7 @@
 """The public names of a module: which `dir` shows, and which load at their first use.
 
-Every public module calls `public_names` once. Names load late for two reasons: the core must not
-import an interpreter, and `import effactor` must be quick.
+Names load late for two reasons: the packages of values must not import an interpreter, and
+`import effactor` must be quick.
 """
 
 from __future__ import annotations
@@ -23,32 +23,27 @@ def public_names(
     take any other name for `Any`.
 
     Args:
-        homes: Names that load at their first use, each with the module that has it, and with the
-            name there if that is another: `"effactor.interpreters:LocalAgentEngine"`.
+        homes: Names that load at their first use, each with the module that has it.
     """
-    late: dict[str, str] = dict(homes or {})
-    parts = frozenset(submodules)
+    late, parts = homes or {}, frozenset(submodules)
 
     def load(name: str) -> Any:
-        value: Any
         if name in late:
-            place, _, other = late[name].partition(":")
-            home = import_module(place)
-            value = getattr(home, other or name)
+            home = import_module(late[name])
+            value = getattr(home, name)
             # Reprs, tracebacks and the docs show the public module. A home with an `__all__` is a
             # public module itself, and has set this already.
             if not hasattr(home, "__all__"):
                 value.__module__ = module
-        elif name in parts:
+            vars(sys.modules[module])[name] = value
+            return value
+        if name in parts:
             try:
                 return import_module(f"{module}.{name}")
             except ImportError as error:  # of an extra: `help` and `hasattr` expect this class
                 raise AttributeError(str(error), name=name, obj=sys.modules[module]) from error
-        else:
-            text = f"module {module!r} has no attribute {name!r}"
-            raise AttributeError(text, name=name, obj=sys.modules[module])
-        vars(sys.modules[module])[name] = value
-        return value
+        text = f"module {module!r} has no attribute {name!r}"
+        raise AttributeError(text, name=name, obj=sys.modules[module])
 
     def names() -> list[str]:
         return sorted({*sys.modules[module].__all__, *parts})

@@ -1,10 +1,10 @@
 """Quote values in errors, log lines and reports: short, redacted, and safe for a terminal.
 
-What is to be kept out is looked for in a whole text: of one that was shortened before, a part of a
-number could be left, which no pattern would match.
+A message may hold a megabyte, or have a repr that raises. Fields that its class hides from its repr
+stay hidden. As in the standard library's `reprlib`, only the start of a large value is written.
 
-A message may hold a megabyte, or have a repr that raises. What its class keeps out of its repr
-stays out. As with the standard library's `reprlib`, large values are not written out to be cut.
+The exception is a run with `redact=`: then the whole value is written, redacted, and only then
+shortened. A shortened text could end in a part of a secret, which no pattern would match.
 """
 
 from __future__ import annotations
@@ -44,11 +44,7 @@ def redacted(text: str) -> str:
 
 @contextmanager
 def without(redact: Redact | None) -> Generator[None]:
-    """Keep something out of all that is quoted in the block.
-
-    Args:
-        redact: What; None for nothing.
-    """
+    """Keep something out of all that is quoted in the block."""
     if isinstance(redact, str | re.Pattern):
         try:
             pattern = re.compile(redact)
@@ -98,11 +94,7 @@ def quoted(value: Any, width: int = 200) -> str:
 
 
 def error_text(error: object, width: int = 400) -> str:
-    """Write an error as the last line of a traceback does.
-
-    Args:
-        width: Most characters.
-    """
+    """Write an error as the last line of a traceback does, in at most *width* characters."""
     name = type(error).__name__
     if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
         # It would write out its arguments.

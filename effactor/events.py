@@ -98,10 +98,8 @@ class MessageEvent(SystemEvent):
     @override
     def __repr__(self) -> str:
         caused = "" if self.parent is None else f" in {self.parent}"
-        name = type(self).__name__
-        return (
-            f"<{name} {self.span}{caused}: {quoted(self.message)} to {self.target} at {self.at:g}>"
-        )
+        what = f"{self.span}{caused}: {quoted(self.message)}"
+        return f"<{type(self).__name__} {what} to {self.target} at {self.at:g}>"
 
 
 @final
@@ -146,9 +144,7 @@ class HandlerRaised(MessageEvent):
     __slots__ = ("error",)
 
     def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
-        self.envelope: Envelope = envelope
-        self.message: Any = message
-        self.at: float = at
+        super().__init__(envelope, message, at)
         self.error: BaseException = error
 
 
@@ -163,9 +159,7 @@ class Dropped(MessageEvent):
     __slots__ = ("error",)
 
     def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
-        self.envelope: Envelope = envelope
-        self.message: Any = message
-        self.at: float = at
+        super().__init__(envelope, message, at)
         self.error: BaseException = error
 
 

@@ -30,8 +30,7 @@ if TYPE_CHECKING:
 __all__ = ["World", "worlds"]
 
 if not TYPE_CHECKING:
-    __getattr__, __dir__ = public_names(
-        __name__, dict.fromkeys(("World", "worlds"), "effactor_interpreters.testing.worlds")
-    )
+    _HOMES = dict.fromkeys(__all__, "effactor_interpreters.testing.worlds")
+    __getattr__, __dir__ = public_names(__name__, _HOMES)
 
 del _hypothesis

@@ -177,9 +177,7 @@ class HasContext(Protocol):
     """An object with a `context`, which the runtime sets."""
 
     @property
-    def context(self) -> ActorContext:
-        """The actor's context: its ref, children, system and current message."""
-        ...
+    def context(self) -> ActorContext: ...
 
 
 class Actor(Generic[M_contra]):

@@ -27,9 +27,8 @@ def signature(function: Any) -> inspect.Signature:
     if sys.version_info >= (3, 14):
         import annotationlib
 
-        return inspect.signature(
-            function, annotation_format=annotationlib.Format.FORWARDREF
-        )  # pragma: no cover
+        unevaluated = annotationlib.Format.FORWARDREF  # pragma: no cover
+        return inspect.signature(function, annotation_format=unevaluated)  # pragma: no cover
     return inspect.signature(function)
 
 
@@ -99,14 +98,12 @@ def with_priorities(
     """
     annotation = unaliased(annotation)
     origin: Any = typing.get_origin(annotation)
-    members: tuple[Any, ...]
+    members: tuple[Any, ...] = ()
     if annotation is None:
         yield types.NoneType, priority
-        return
-    if annotation is Any:
+    elif annotation is Any:
         yield object, priority
-        return
-    if isinstance(annotation, typing.TypeVar):
+    elif isinstance(annotation, typing.TypeVar):
         bound = annotation.__bound__
         members = annotation.__constraints__ or (object if bound is None else bound,)
     elif origin in {typing.Union, types.UnionType}:
@@ -118,10 +115,8 @@ def with_priorities(
         members = (message,)
     elif isinstance(origin, type):
         yield origin, priority
-        return
     elif isinstance(annotation, type):
         yield annotation, priority
-        return
     elif hasattr(annotation, "__supertype__"):
         members = (annotation.__supertype__,)
     else:

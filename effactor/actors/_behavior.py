@@ -1,11 +1,11 @@
 """`Behavior`: the dispatch table of an actor, which finds the handler of each message.
 
-A message gets an envelope only if the receiver reads it. The check looks for the names that the
-methods of the class use. If only helper functions outside the class read `context.message`, write
-`envelopes = True` in the class.
+An entry of the table is called with the actor and the message. If a type has one handler and no
+guard, the entry is that handler itself, so guards cost nothing where they are not used.
 
-An entry is called with the actor and the message. Where a type has one handler and
-no guard, the entry is that handler itself, so that guards cost only those who use them.
+The behaviour also says whether the actor's messages need envelopes. It looks for the names
+`context` and `message` in the methods of the class. If only functions outside the class read
+`context.message`, the class must say `envelopes = True`.
 """
 
 from __future__ import annotations
@@ -13,9 +13,10 @@ from __future__ import annotations
 import copy
 import inspect
 import types
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property, wraps
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
@@ -24,10 +25,12 @@ from effactor.actors._spawn_options import DEFAULT
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-
     from effactor.topics._topic import Topic
 
+
+Method = Callable[..., Any]
+"""A handler or a guard: it is called with the actor and the message."""
+Priorities = Mapping[type[Any], int]
 
 _NAMES = frozenset({"context", "message"})
 
@@ -42,32 +45,24 @@ def reads_envelopes(cls: type[Any]) -> bool:
     stated = getattr(cls, "envelopes", None)
     if stated is not None:
         return bool(stated)
-    for base in cls.__mro__:
-        if "__effactor_root__" in base.__dict__:
-            break
-        for value in base.__dict__.values():
-            if any(names >= _NAMES for names in _names(value)):
-                return True
-    return False
+    bases = takewhile(lambda base: "__effactor_root__" not in vars(base), cls.__mro__)
+    methods = (value for base in bases for value in vars(base).values())
+    return any(names >= _NAMES for method in methods for names in _names(method))
 
 
 def _names(value: Any) -> Iterator[set[str]]:
-    """Yield the names that a method uses, with all functions inside it."""
+    """Yield the names that a method uses, and those of its guard and of what it wraps."""
     function = getattr(value, "__func__", value)
     if isinstance(value, property):
         function = value.fget
     elif isinstance(value, cached_property):
         function = value.func
-    wrapped = function
-    while wrapped is not None:
-        code = getattr(wrapped, "__code__", None)
-        if isinstance(code, types.CodeType):
-            yield set(_of_code(code))
-        mark = getattr(wrapped, "__effactor_handles__", None)
-        guard = getattr(getattr(mark, "when", None), "__code__", None)
-        if isinstance(guard, types.CodeType):
-            yield set(_of_code(guard))
-        wrapped = getattr(wrapped, "__wrapped__", None)
+    while function is not None:
+        guard = getattr(getattr(function, "__effactor_handles__", None), "when", None)
+        for each in (function, guard):
+            if isinstance(code := getattr(each, "__code__", None), types.CodeType):
+                yield set(_of_code(code))
+        function = getattr(function, "__wrapped__", None)
 
 
 def _of_code(code: types.CodeType) -> Iterator[str]:
@@ -94,17 +89,13 @@ class Rule:
         streams: Whether it is an async generator function.
     """
 
-    function: Callable[..., Any]
-    when: Callable[..., Any] | None = None
+    function: Method
+    when: Method | None = None
     streams: bool = False
 
     @classmethod
-    def of(cls, function: Callable[..., Any], when: Callable[..., Any] | None) -> Rule:
-        """Make the rule of a method.
-
-        Args:
-            when: Its guard, or None.
-        """
+    def of(cls, function: Method, when: Method | None) -> Rule:
+        """Make the rule of a method."""
         return cls(function, when, inspect.isasyncgenfunction(function))
 
 
@@ -163,18 +154,14 @@ class Behavior:
     )
 
     def __init__(
-        self,
-        rules: Rules,
-        cls: type[Any],
-        annotation: Any,
-        priorities: Mapping[type[Any], int] | None = None,
+        self, rules: Rules, cls: type[Any], annotation: Any, priorities: Priorities
     ) -> None:
         """Sort the handlers of *cls* by how they run."""
         self.annotation: Any = annotation
         self.has_started: bool = _overridden(cls, "on_started") is not None
         self.has_stopped: bool = _overridden(cls, "on_stopped") is not None
-        # An actor with a stop policy, or whose handlers look at their envelopes or overlap.
         self.reads_envelopes: bool = reads_envelopes(cls)
+        # An actor with a stop policy, or whose handlers look at their envelopes or overlap.
         self.needs_configuration: bool = (
             _overridden(cls, "stop_policy") is not None
             or self.reads_envelopes
@@ -190,29 +177,24 @@ class Behavior:
             and type(cls) is type
             and cls.__new__ is _NEW
         )
-        self.becomings: dict[tuple[Callable[..., Any], ...], Behavior] = {}
-        self._fill(rules, priorities or {}, _overridden(cls, "on_receive"))
+        self.becomings: dict[tuple[Method, ...], Behavior] = {}
+        self._fill(rules, priorities, _overridden(cls, "on_receive"))
 
-    def _fill(
-        self,
-        rules: Rules,
-        priorities: Mapping[type[Any], int],
-        catch_all: Callable[..., Any] | None,
-    ) -> None:
+    def _fill(self, rules: Rules, priorities: Priorities, catch_all: Method | None) -> None:
         self._rules = rules
         self._stated = dict(priorities)
         self._priorities: dict[type[Any], int] = {}
-        self.every: dict[type[Any], Callable[..., Any]] = {}
-        self.plain: dict[type[Any], Callable[..., Any]] = {}
-        self.coroutine: dict[type[Any], Callable[..., Any]] = {}
-        self.generators: dict[type[Any], Callable[..., Any]] = {}
-        self.catch_all: Callable[..., Any] | None = catch_all
+        self.every: dict[type[Any], Method] = {}
+        self.plain: dict[type[Any], Method] = {}
+        self.coroutine: dict[type[Any], Method] = {}
+        self.generators: dict[type[Any], Method] = {}
+        self.catch_all: Method | None = catch_all
         self.catch_all_is_coroutine: bool = inspect.iscoroutinefunction(catch_all)
         self.names: tuple[str, ...] = tuple(t.__name__ for t in rules)
         for message_type in rules:
             self.resolve(message_type)
 
-    def replaced(self, rules: Rules, priorities: Mapping[type[Any], int]) -> Behavior:
+    def replaced(self, rules: Rules, priorities: Priorities) -> Behavior:
         """Make a behaviour with other handlers, and all else the same.
 
         Args:
@@ -248,9 +230,8 @@ class Behavior:
 
     def _remember(self, message_type: type[Any], chain: list[Rule]) -> None:
         if any(rule.streams for rule in chain):
-            self.generators[message_type] = _first(
-                [(r.when, r.function if r.streams else _no_stream) for r in chain]
-            )
+            streams = [(r.when, r.function if r.streams else _no_stream) for r in chain]
+            self.generators[message_type] = _first(streams)
         function = _first([(r.when, _collected(r)) for r in chain])
         table = self.coroutine if inspect.iscoroutinefunction(function) else self.plain
         table[message_type] = self.every[message_type] = function
@@ -270,17 +251,12 @@ class Behavior:
         return found
 
 
-def _overridden(cls: type[Any], name: str) -> Callable[..., Any] | None:
-    for base in cls.__mro__:
-        if name in base.__dict__:
-            found: Callable[..., Any] = base.__dict__[name]
-            return None if "__effactor_root__" in base.__dict__ else found
-    return None
+def _overridden(cls: type[Any], name: str) -> Method | None:
+    own = next((vars(base) for base in cls.__mro__ if name in vars(base)), None)
+    return None if own is None or "__effactor_root__" in own else own[name]
 
 
-def _first(
-    choices: list[tuple[Callable[..., Any] | None, Callable[..., Any]]],
-) -> Callable[..., Any]:
+def _first(choices: list[tuple[Method | None, Method]]) -> Method:
     """Make one function of several: it calls the first whose guard holds."""
     if len(choices) == 1 and choices[0][0] is None:
         return choices[0][1]
@@ -294,7 +270,7 @@ def _first(
     return dispatch
 
 
-def _holds(answer: Any, when: Callable[..., Any]) -> bool:
+def _holds(answer: Any, when: Method) -> bool:
     if answer is True or answer is False:
         return answer
     if isinstance(answer, types.CoroutineType):
@@ -308,7 +284,7 @@ def _holds(answer: Any, when: Callable[..., Any]) -> bool:
     return bool(answer)
 
 
-def _collected(rule: Rule) -> Callable[..., Any]:
+def _collected(rule: Rule) -> Method:
     """Make a coroutine function of an async generator function: it returns all items."""
     if not rule.streams:
         return rule.function

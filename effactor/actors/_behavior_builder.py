@@ -12,15 +12,9 @@ import typing
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
 from effactor._type_hints import substitute
-from effactor.actors._annotations import (
-    check_reply,
-    evaluate,
-    message_types,
-    signature,
-    with_priorities,
-)
+from effactor.actors._annotations import check_reply, evaluate, signature, with_priorities
 from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._handler import (
     annotated_types,
@@ -53,7 +47,10 @@ def behavior_of(cls: type[Any]) -> Behavior:
     """
     rules: Rules = {}
     annotation = _message_annotation(cls)
-    priorities = dict(_declared_priorities(cls, annotation))
+    is_open = annotation is Any or isinstance(annotation, typing.TypeVar)
+    where = f"{cls.__qualname__}: Actor[...]"
+    declared = [] if is_open else list(with_priorities(where, annotation))
+    priorities = {message: priority for message, priority in declared if priority is not None}
     for base in reversed(cls.__mro__):
         for message_type, handlers in _own_handlers(base).items():
             own: list[Rule] = []
@@ -72,22 +69,16 @@ def behavior_of(cls: type[Any]) -> Behavior:
                 if priority is not None:
                     priorities[message_type] = priority
             if own:
-                rules[message_type] = in_order(own, rules.get(message_type, ()))
+                # Guards first; then the handler without one, or else those of the base classes.
+                guarded = [rule for rule in own if rule.when is not None]
+                last = [rule for rule in own if rule.when is None] or rules.get(message_type, ())
+                rules[message_type] = (*guarded, *last)
     if "on_receive" in cls.__dict__:
         _check_method(cls, "on_receive", cls.__dict__["on_receive"])
     behavior = Behavior(rules, cls, annotation, priorities)
-    _check_declared(cls, rules, behavior)
+    if declared:
+        _check_declared(cls, dict(declared), behavior, rules)
     return behavior
-
-
-def in_order(own: Iterable[Rule], others: tuple[Rule, ...]) -> tuple[Rule, ...]:
-    """Put the handlers of one type into the order in which they are tried.
-
-    Args:
-        own: Those of one class; at most one has no guard.
-    """
-    guarded = tuple(rule for rule in own if rule.when is not None)
-    return guarded + (tuple(rule for rule in own if rule.when is None) or others)
 
 
 def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, Mark]]:
@@ -134,13 +125,9 @@ def refuse_more(
     where: str, parameters: list[inspect.Parameter], message: inspect.Parameter
 ) -> None:
     """Check that a handler requires no other arguments than the message."""
-    more = [
-        p.name
-        for p in parameters
-        if p.default is p.empty
-        and p.kind not in {p.VAR_POSITIONAL, p.VAR_KEYWORD}
-        and p.name != message.name
-    ]
+    optional = {message.VAR_POSITIONAL, message.VAR_KEYWORD}
+    required = (p.name for p in parameters if p.default is p.empty and p.kind not in optional)
+    more = [name for name in required if name != message.name]
     if more:
         raise TypeError(
             f"{where}: a handler gets only the message, but this one also requires "
@@ -166,27 +153,14 @@ def _message_annotation(cls: type[Any]) -> Any:
                 f"{cls.__qualname__}: cannot evaluate Actor[{text(given[0])}] ({error}); define "
                 "the messages before the actor, and import them at run time"
             ) from None
-    for base in cls.__mro__[1:]:
-        behavior: Behavior | None = base.__dict__.get(_BEHAVIOR)
-        if behavior is not None:
-            return behavior.annotation
-    return Any
+    tables = (vars(base)[_BEHAVIOR] for base in cls.__mro__[1:] if _BEHAVIOR in vars(base))
+    return next((table.annotation for table in tables), Any)
 
 
-def _declared_priorities(cls: type[Any], annotation: Any) -> Iterable[tuple[type[Any], int]]:
-    """List the priorities in `Actor[...]`."""
-    if annotation is Any or isinstance(annotation, typing.TypeVar):
-        return
-    for message_type, priority in with_priorities(f"{cls.__qualname__}: Actor[...]", annotation):
-        if priority is not None:
-            yield message_type, priority
-
-
-def _check_declared(cls: type[Any], rules: Rules, behavior: Behavior) -> None:
-    annotation = behavior.annotation
-    if annotation is Any or isinstance(annotation, typing.TypeVar):
-        return
-    messages = tuple(dict.fromkeys(message_types(f"{cls.__qualname__}: Actor[...]", annotation)))
+def _check_declared(
+    cls: type[Any], messages: Iterable[type[Any]], behavior: Behavior, rules: Rules
+) -> None:
+    """Check that the handlers and the messages in `Actor[...]` match."""
     names = " | ".join(m.__name__ for m in messages)
     for message_type, its in rules.items():
         if issubclass(message_type, Terminated):
@@ -229,18 +203,14 @@ def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
             "become: needs at least one handler, such as self.locked; unbecome() goes back to "
             "the handlers of the class"
         )
-    takers: dict[type[Any], list[str]] = {}
+    takers: dict[type[Any], str] = {}
     for handler in handlers:
-        name, guarded = _name(handler), _guard(handler) is not None
-        for message_type, _ in taken(handler):
-            others = takers.setdefault(message_type, [])
-            if not guarded:
-                others.append(name)
-            if len(others) > 1:
+        name, messages = _name(handler), taken(handler)
+        for message_type, _ in messages if _guard(handler) is None else ():
+            if other := takers.get(message_type):
                 which = "all other messages" if message_type is object else message_type.__name__
-                raise TypeError(
-                    f"become: {others[0]} and {name} both handle {which}; leave one out"
-                )
+                raise TypeError(f"become: {other} and {name} both handle {which}; leave one out")
+            takers[message_type] = name
 
 
 def taken(handler: Callable[[Any], Any]) -> Taken:
@@ -283,10 +253,8 @@ def _taken(handler: Any, source: Any) -> Taken:
             short = names_of((handler,))[0]
             raise TypeError(f"become: {name} takes no message; write def {short}(self, message: M)")
         refuse_more(f"become: {name}", parameters, message)
-        if message.annotation is message.empty:
-            found = ((object, None),)
-        else:
-            found = annotated_types(name, owner, source, message)
+        is_bare = message.annotation is message.empty
+        found = ((object, None),) if is_bare else annotated_types(name, owner, source, message)
     for message_type, _ in found:
         check_reply(owner, getattr(source, "__name__", name), source, message_type)
     return found
@@ -302,29 +270,25 @@ def becoming(own: Behavior, actor: Any, handlers: tuple[Callable[[Any], Any], ..
     shared = all(
         isinstance(handler, types.MethodType)
         and handler.__self__ is actor
-        and getattr(_class_of(actor), source.__name__, None) is source
+        and getattr(class_of(actor), source.__name__, None) is source
         for handler, source in zip(handlers, key, strict=True)
     )
-    known = own.becomings.get(key) if shared else None
-    if known is not None:
+    if shared and (known := own.becomings.get(key)) is not None:
         return known
     guarded: Rules = {}
     unguarded: Rules = {}
     priorities: dict[type[Any], int] = {}
     for handler, source in zip(handlers, key, strict=True):
         when = _guard(handler)
-        streams = inspect.isasyncgenfunction(source)
-        function = _with_self(handler, actor)
+        rule = Rule(_with_self(handler, actor), when, inspect.isasyncgenfunction(source))
+        rules = unguarded if when is None else guarded
         for message_type, priority in taken(handler):
-            rules = unguarded if when is None else guarded
-            rule = Rule(function, when, streams)
             rules[message_type] = (*rules.get(message_type, ()), rule)
             if priority is not None:
                 priorities[message_type] = priority
     order = dict.fromkeys((*guarded, *unguarded))
-    behavior = own.replaced(
-        {t: (*guarded.get(t, ()), *unguarded.get(t, ())) for t in order}, priorities
-    )
+    joined = {t: (*guarded.get(t, ()), *unguarded.get(t, ())) for t in order}
+    behavior = own.replaced(joined, priorities)
     if shared:
         own.becomings[key] = behavior
     return behavior
@@ -360,12 +324,8 @@ def _source(handler: Any) -> Any:
 def _owner(handler: Any) -> type[Any]:
     """Return the class in whose body a handler stands, for names that are local to it."""
     source = _source(handler)
-    cls = _class_of(getattr(handler, "__self__", handler))
+    cls: type[Any] = class_of(getattr(handler, "__self__", handler))
     return next((c for c in cls.__mro__ if any(v is source for v in vars(c).values())), cls)
-
-
-def _class_of(value: object) -> type[Any]:
-    return type(value)
 
 
 def _name(handler: Any) -> str:

@@ -1,8 +1,6 @@
 """Protocols for the methods of `self.context`: asks, races, streams and timers.
 
-The names follow the context of the library everything-is-an-actor.
-
-Programs use the timers in `effactor.programs._sending`.
+The runtime implements them. The names follow the context of the library everything-is-an-actor.
 """
 
 from __future__ import annotations
@@ -127,7 +125,7 @@ class Orchestration(Protocol):
     @overload
     def sequence(
         self,
-        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],],
+        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
         *,
         concurrency: int | None = None,
         timeout: float | None = None,
@@ -266,7 +264,7 @@ class Orchestration(Protocol):
     @overload
     def race(
         self,
-        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],],
+        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
         *,
         timeout: float | None = None,
         options: SendOptions | None = None,
@@ -354,12 +352,7 @@ class Orchestration(Protocol):
         options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, tuple[Any, Any]]: ...
     def zip(
-        self,
-        a: Any,
-        b: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]:
         """Ask two actors concurrently. A failure interrupts the other ask.
 

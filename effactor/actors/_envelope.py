@@ -39,9 +39,8 @@ class CancellationToken:
 
     def __init__(self, parent: CancellationToken | None = None) -> None:
         """Create a token. If the parent is cancelled, the new token is cancelled, too."""
-        check_type(
-            "CancellationToken", "parent", parent, CancellationToken | None, "a CancellationToken"
-        )
+        optional = CancellationToken | None
+        check_type("CancellationToken", "parent", parent, optional, "a CancellationToken")
         # Ordered, because taking the first of a dict is slow where many have been taken.
         self._callbacks: OrderedDict[object, Callable[[], object]] = OrderedDict()
         self._cancelled: bool = False
@@ -260,8 +259,8 @@ class SendOptions:
         """Check the fields."""
         for name in ("id", "correlation_id"):
             value = getattr(self, name)
-            if value is not None and not isinstance(value, str):
-                raise TypeError(f"SendOptions: {name} must be a string, got {quoted(value)}")
+            if value is not None:
+                check_type("SendOptions", name, value, str, "a string")
             if value == "":
                 raise ValueError(f"SendOptions: {name} must not be empty; use None to generate one")
         # A copy: what the sender changes later does not change the message.

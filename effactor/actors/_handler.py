@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Never, Protocol, overload
 
 from typing_extensions import TypeVar
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._annotations import evaluate, signature, with_priorities
 from effactor.actors._message import check_priority
@@ -75,17 +76,13 @@ class HandlerOf(Protocol[M, R, E]):
 class PlainHandlerOf(Protocol[M]):
     """Decorates a method that handles an `M` that declares no reply."""
 
-    def __call__(self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]:
-        """Mark the method."""
-        ...
+    def __call__(self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
 
 
 class BareHandler(Protocol):
     """Decorates a method whose annotation names its message."""
 
-    def __call__(self, function: Fn, /) -> Fn:
-        """Mark the method."""
-        ...
+    def __call__(self, function: Fn, /) -> Fn: ...
 
 
 # A class that is a `Request` is a class too: the overloads overlap, and the first wins.
@@ -107,10 +104,7 @@ def handler(
 ) -> PlainHandlerOf[M]: ...
 @overload
 def handler(
-    *,
-    topic: Topic[M],
-    when: Callable[[Any, M], bool] | None = None,
-    priority: int | None = None,
+    *, topic: Topic[M], when: Callable[[Any, M], bool] | None = None, priority: int | None = None
 ) -> PlainHandlerOf[M]: ...
 @overload
 def handler(function: Fn, /) -> Fn: ...
@@ -175,9 +169,8 @@ def handler(
     if callable(target):
         _mark(target, Mark(when=when, priority=priority))
         return target
-    hint = ""
-    if origin is not None:
-        hint = "; for a union write @handler without arguments and annotate the message"
+    union = "; for a union write @handler without arguments and annotate the message"
+    hint = "" if origin is None else union
     raise TypeError(f"@handler: expected a method or a message class, got {quoted(target)}{hint}")
 
 
@@ -187,16 +180,10 @@ def _mark(function: Any, mark: Mark) -> None:
 
 
 def _check_guard(when: Any) -> None:
-    if not callable(when):
-        raise TypeError(
-            f"@handler: when must be a function of the actor and the message, got {quoted(when)}"
-        )
+    check_type("@handler", "when", when, Callable, "a function of the actor and the message")
     name = getattr(when, "__qualname__", None) or quoted(when)
-    if (
-        inspect.iscoroutinefunction(when)
-        or inspect.isasyncgenfunction(when)
-        or inspect.isgeneratorfunction(when)
-    ):
+    kinds = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
+    if any(is_kind(when) for is_kind in kinds):
         raise TypeError(
             f"@handler: the guard {name} must be a plain function that returns True or False; "
             "ask and await in the handler"
@@ -238,23 +225,18 @@ def completed(cls: type[Any], name: str, function: Any) -> Mark:
     mark = marked(function) or Mark()
     if not mark.messages:
         where = f"{cls.__qualname__}.{name}"
-        messages = tuple(_messages(where, cls, function, mark))
         # Noted, because the names may be out of reach when a subclass is made.
-        mark = replace(mark, messages=messages)
+        mark = replace(mark, messages=tuple(_messages(where, cls, function, mark).items()))
         setattr(function, _MARK, mark)
     return mark
 
 
-def _messages(
-    where: str, cls: type[Any], function: Any, mark: Mark
-) -> dict[tuple[type[Any], int | None], None]:
-    found: dict[type[Any], int | None]
+def _messages(where: str, cls: type[Any], function: Any, mark: Mark) -> dict[type[Any], int | None]:
     if mark.named is None:
         found = dict(annotated_types(where, cls, function, message_parameter(function)))
     else:
         try:
-            parameter = message_parameter(function)
-            stated = dict(annotated_types(where, cls, function, parameter))
+            stated = dict(annotated_types(where, cls, function, message_parameter(function)))
         except Exception:  # the type is named: what stands there need not be evaluable
             stated = {}
         found = {mark.named: stated.get(mark.named)}
@@ -273,7 +255,7 @@ def _messages(
                 f"@handler: {where} does not handle {left[0].__name__}, which is a message of the "
                 f"topic {mark.topic.name!r}; it must take all of the topic's messages"
             )
-    return dict.fromkeys(found.items())
+    return found
 
 
 def topics_of(cls: type[Any]) -> tuple[Topic[Any], ...]:
@@ -281,8 +263,7 @@ def topics_of(cls: type[Any]) -> tuple[Topic[Any], ...]:
     marks: dict[str, Mark] = {}
     for base in reversed(cls.__mro__):
         for name, function in vars(base).items():
-            mark = marked(function)
-            if mark is not None:
+            if (mark := marked(function)) is not None:
                 marks[name] = mark
     return tuple(dict.fromkeys(mark.topic for mark in marks.values() if mark.topic is not None))
 

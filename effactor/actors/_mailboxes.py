@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
 Order = Literal["fifo", "priority"]
+_CHOICES = {"overflow": get_args(Overflow), "order": get_args(Order)}
 
 
 class Queued(Protocol):
@@ -152,22 +153,17 @@ def _check(mailbox: Any) -> None:
     where = type(mailbox).__name__
     if mailbox.capacity is not None:
         count(where, "capacity", mailbox.capacity, hint="; use None for no limit")
-    if mailbox.overflow not in get_args(Overflow):
-        known = ", ".join(get_args(Overflow))
-        raise ValueError(
-            f"{where}: overflow must be one of {known}, got {quoted(mailbox.overflow)}"
-        )
-    if mailbox.order not in get_args(Order):
-        known = ", ".join(get_args(Order))
-        raise ValueError(f"{where}: order must be one of {known}, got {quoted(mailbox.order)}")
+    for name, known in _CHOICES.items():
+        if (given := getattr(mailbox, name)) not in known:
+            choices = ", ".join(known)
+            raise ValueError(f"{where}: {name} must be one of {choices}, got {quoted(given)}")
     seconds(where, "time_to_live", mailbox.time_to_live)
 
 
 def _check_full(mailbox: Any, default: Overflow) -> None:
     """Check that `overflow` is only set together with a capacity."""
-    overflow = mailbox.overflow
+    where, overflow = type(mailbox).__name__, mailbox.overflow
     if mailbox.capacity is None and overflow != default:
-        where = type(mailbox).__name__
         raise ValueError(
             f"{where}: overflow={overflow!r} needs a capacity, because a mailbox without capacity "
             f"is never full; write {where}(100, overflow={overflow!r})"
@@ -227,9 +223,7 @@ class FastMailbox(Mailbox):
         if given or options:
             values: tuple[object, ...] = given
             named: dict[str, object] = {**options}
-            words = [repr(value) for value in values]
-            words += [f"{name}={value!r}" for name, value in named.items()]
-            wanted = ", ".join(words)
+            wanted = ", ".join([*map(repr, values), *(f"{k}={v!r}" for k, v in named.items())])
             raise TypeError(
                 f"FastMailbox: expected no options, got {wanted}; write MemoryMailbox({wanted})"
             )
@@ -397,6 +391,4 @@ class PriorityInbox(Inbox):
     def swap(self, one: Queued, other: Queued) -> None:
         """Swap two candidates."""
         there = {id(one): other, id(other): one}
-        self._heap = [
-            (urgency, number, there.get(id(item), item)) for urgency, number, item in self._heap
-        ]
+        self._heap = [(rank, n, there.get(id(item), item)) for rank, n, item in self._heap]

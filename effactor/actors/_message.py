@@ -4,7 +4,7 @@
 runtime. A declared failure is a reply and does not restart the actor. Any other object may be a
 message, too; the type of its reply is `Any`.
 
-After the death watch of Akka and Pekko, and the monitors of Erlang.
+`Terminated` follows the death watch of Akka and Pekko, and the monitors of Erlang.
 """
 
 from __future__ import annotations
@@ -78,21 +78,15 @@ class TaskMessage:
 class Query(Protocol[M_co, R_co, E_co]):
     """The sender's view of a message."""
 
-    def __message__(self) -> tuple[M_co, R_co, E_co]:
-        """Carry the types for type checkers."""
-        ...
+    def __message__(self) -> tuple[M_co, R_co, E_co]: ...
 
 
 class Request(Protocol[M_co, R_inv, E_co]):
     """The handler's view of a message: the reply's type is exact."""
 
-    def __message__(self) -> tuple[M_co, R_inv, E_co]:
-        """Carry the types for type checkers."""
-        ...
+    def __message__(self) -> tuple[M_co, R_inv, E_co]: ...
 
-    def __reply__(self, reply: R_inv) -> None:
-        """Carry the types for type checkers."""
-        ...
+    def __reply__(self, reply: R_inv) -> None: ...
 
 
 class Declaration(typing.NamedTuple):
@@ -154,12 +148,9 @@ def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
     if origin is typing.Union or origin is types.UnionType:
         members = (_classes(cls, member) for member in typing.get_args(annotation))
         return tuple(c for found in members for c in found)
-    if origin is not None:
-        return (origin,) if isinstance(origin, type) else ()
-    if isinstance(annotation, type):
-        return (annotation,)
+    named = annotation if origin is None else origin
     # Never and literals declare nothing that can be checked.
-    return ()
+    return (named,) if isinstance(named, type) else ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,10 +16,6 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
 
 
-def _may_be_awaited(hook: Any) -> bool:
-    return iscoroutinefunction(hook) or hasattr(hook, "__wrapped__")
-
-
 class MiddlewareContext(Envelope, Protocol):
     """The envelope of the message, with a method to drop the message."""
 
@@ -69,7 +65,8 @@ class Middleware:
         for name in ("on_receive", "on_started", "on_stopped", "on_restart"):
             hook = getattr(cls, name)
             # A decorator's function or object may return what can be awaited.
-            if isinstance(hook, FunctionType) and not _may_be_awaited(hook):
+            may_be_awaited = iscoroutinefunction(hook) or hasattr(hook, "__wrapped__")
+            if isinstance(hook, FunctionType) and not may_be_awaited:
                 raise TypeError(
                     f"{cls.__qualname__}.{name} must be an `async def`, because it is awaited; "
                     f"write async def {name}(...)"

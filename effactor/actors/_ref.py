@@ -1,7 +1,26 @@
 """`ActorRef`: the address of an actor, to which messages are sent.
 
-A ref is a value: a path and an incarnation. A system finds the actor by these two. So a program
-that holds refs can be compared, pickled, simulated and drawn.
+A ref is a value, a path and an incarnation, with a binding that a runtime gives it. The methods of
+a ref call the binding, which is usually the actor's cell.
+
+Invariants:
+
+* Equality, hash, repr and pickling use only path and incarnation. So a program that holds refs can
+  be compared, pickled and simulated. The binding is a cache: a system can find the actor without
+  it. A ref from `ActorRef.at` or from a pickle is `Unbound`, and works only in programs.
+* The hash is the same in every process, so that a set of refs has the same order in a replay.
+* `ask`, `tell` and `tell_nowait` of an instance are the binding's own methods. `__getattr__` stores
+  each in a slot at its first use. The methods of these names in the class below give types and
+  documentation; an instance never runs them. So checks of their arguments belong in the binding.
+* A runtime that changes a ref's binding, or the class of the binding, calls `forget_methods`.
+
+Rejected:
+
+* Methods that call the binding, for these three: the further call makes an ask or a tell a fifth
+  slower. The other methods are rare enough to be plain.
+* Filling the slots in `__init__`: every spawn would create three bound methods, used or not.
+* Slots alone: a class cannot have a slot and a method of one name, so `help` and mocks with
+  `spec=ActorRef` would not see the methods. The metaclass shows them.
 """
 
 from __future__ import annotations
@@ -9,18 +28,7 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import partial
 from types import MethodType
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    Final,
-    Generic,
-    Literal,
-    Never,
-    Protocol,
-    Self,
-    final,
-    overload,
-)
+from typing import TYPE_CHECKING, Any, Generic, Literal, Never, Protocol, Self, final, overload
 from zlib import crc32
 
 from typing_extensions import TypeVar, override
@@ -81,64 +89,40 @@ class Binding(Protocol):
     """The connection of a ref to an actor, made by a runtime."""
 
     def ask(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, Any]:
-        """Send a message and wait for its reply."""
-        ...
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+    ) -> Coroutine[Any, Any, Any]: ...
 
-    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message."""
-        ...
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None: ...
 
-    def tell(self, message: Any, options: SendOptions | None = None) -> Coroutine[Any, Any, None]:
-        """Send a message; wait if the mailbox makes the sender wait."""
-        ...
+    def tell(
+        self, message: Any, options: SendOptions | None = None
+    ) -> Coroutine[Any, Any, None]: ...
 
     def ask_nowait(
         self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Awaitable[Any]:
-        """Send a message; the result is a future of its reply."""
-        ...
+    ) -> Awaitable[Any]: ...
 
     def ask_stream(
         self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
-    ) -> ReplyIterator[Any]:
-        """Send a message; the result iterates over its replies."""
-        ...
+    ) -> ReplyIterator[Any]: ...
 
-    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message from any thread."""
-        ...
+    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None: ...
 
     def ask_threadsafe(
         self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Future[Any]:
-        """Send a message from another thread."""
-        ...
+    ) -> Future[Any]: ...
 
-    def stop(self, mode: StopManner) -> Coroutine[Any, Any, None]:
-        """Ask the actor to stop."""
-        ...
+    def stop(self, mode: StopManner) -> Coroutine[Any, Any, None]: ...
 
-    def stop_nowait(self, mode: StopManner) -> None:
-        """Ask the actor to stop."""
-        ...
+    def stop_nowait(self, mode: StopManner) -> None: ...
 
-    def join(self) -> Coroutine[Any, Any, None]:
-        """Wait until the actor has stopped."""
-        ...
+    def join(self) -> Coroutine[Any, Any, None]: ...
 
     @property
-    def is_alive(self) -> bool:
-        """Whether the actor can still receive messages."""
-        ...
+    def is_alive(self) -> bool: ...
 
 
-_BOUND: Final = ("ask", "tell", "tell_nowait")
+_BOUND = ("ask", "tell", "tell_nowait")
 """Methods of the binding that a ref passes on."""
 
 
@@ -200,10 +184,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         Raises:
             ValueError: If *path* is not a valid path or address, or contains credentials.
         """
-        if isinstance(path, str) and remote_address(path):  # pyright: ignore[reportUnnecessaryIsInstance]
-            return cls(path, None, Unbound(path))
-        well_formed = isinstance(path, str) and path.startswith("/")  # pyright: ignore[reportUnnecessaryIsInstance]
-        if not well_formed or "" in path[1:].split("/"):
+        if not isinstance(path, str) or not (remote_address(path) or _is_local(path)):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise ValueError(
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
@@ -212,12 +193,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Any:
-            # The binding's own method, and not one that calls it: an ask or a tell costs
-            # so little that one call more would be a fifth of it. Kept from its first use on.
+            # Shortcut of `ask`, `tell` and `tell_nowait`: saves a fifth of their time.
             if name not in _BOUND:
-                raise AttributeError(
-                    f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self
-                )
+                text = f"{type(self).__name__!r} object has no attribute {name!r}"
+                raise AttributeError(text, name=name, obj=self)
             found = getattr(self._binding, name)
             setattr(self, name, found)
             return found
@@ -254,18 +233,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     ) -> TaskResult[Out]: ...
     @overload
     async def ask(
-        self,
-        message: M_contra,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any: ...
     async def ask(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for the reply: `reply = await ref.ask(message)`.
 
@@ -329,18 +300,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     ) -> Awaitable[TaskResult[Out]]: ...
     @overload
     def ask_nowait(
-        self,
-        message: M_contra,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Awaitable[Any]: ...
     def ask_nowait(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Awaitable[Any]:
         """Send a message without `await` and return a future of its reply.
 
@@ -382,18 +345,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     ) -> Future[R]: ...
     @overload
     def ask_threadsafe(
-        self,
-        message: M_contra,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Future[Any]: ...
     def ask_threadsafe(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Future[Any]:
         """Send a message from another thread: `ref.ask_threadsafe(message).result()`.
 
@@ -529,18 +484,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     ) -> Program[TaskResult[Out], AskFailed]: ...
     @overload
     def free_ask(
-        self,
-        message: M_contra,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Program[Any, AskFailed]: ...
     def free_ask(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:
         """Return `free_ask(ref, message)`."""
         return sending.free_ask(self, message, timeout=timeout, options=options)
@@ -579,16 +526,16 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         return _restore, (self.path, self.incarnation)
 
 
+def _is_local(path: str) -> bool:
+    return path.startswith("/") and "" not in path[1:].split("/")
+
+
 def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
     return ActorRef(path, incarnation, Unbound(path))
 
 
 def binding_of(ref: ActorRef[Any]) -> Binding:
-    """Return what *ref* is bound to, for runtimes.
-
-    Returns:
-        The binding; for a ref that is only an address, one whose methods raise.
-    """
+    """Return what *ref* is bound to, for runtimes."""
     return ref._binding  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
 
 
@@ -607,61 +554,14 @@ class Unbound:
     def __init__(self, path: str) -> None:
         self.path: str = path
 
-    def ask(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> Never:
-        """Raise `UnboundRef`."""
+    def _refuse(self, *_arguments: Any, **_options: Any) -> Never:
         raise UnboundRef(self.path)
 
-    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def tell(self, message: Any, options: SendOptions | None = None) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def ask_nowait(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def ask_threadsafe(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def ask_stream(
-        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
-    ) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def stop(self, mode: StopManner) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def stop_nowait(self, mode: StopManner) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
-
-    def join(self) -> Never:
-        """Raise `UnboundRef`."""
-        raise UnboundRef(self.path)
+    ask = ask_nowait = ask_stream = ask_threadsafe = _refuse
+    tell = tell_nowait = tell_threadsafe = stop = stop_nowait = join = _refuse
 
     @property
     def is_alive(self) -> bool:
-        """Raise `UnboundRef`."""
         raise UnboundRef(self.path)
 
 

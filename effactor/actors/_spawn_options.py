@@ -7,7 +7,7 @@ from collections.abc import Iterable  # noqa: TC003 - `SpawnOptions` is read at 
 from dataclasses import dataclass
 from typing import Any, TypedDict, final
 
-from effactor._arguments import count
+from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._middleware import Middleware
@@ -23,21 +23,16 @@ def overlap(where: str, reentrant: Any, concurrency: Any) -> float | None:
     Returns:
         How many: `math.inf` for any number, None if nothing was said.
     """
-    if reentrant is not None and not isinstance(reentrant, bool):
-        raise TypeError(f"{where}: reentrant must be True or False, got {quoted(reentrant)}")
+    check_type(where, "reentrant", reentrant, bool | None, "True or False")
     if concurrency is None:
         if reentrant is None:
             return None
         return math.inf if reentrant else 1
     most = count(where, "concurrency", concurrency)
-    if reentrant:
+    if reentrant or (reentrant is False and most != 1):
+        means = "sets no limit" if reentrant else "allows one handler at a time"
         raise ValueError(
-            f"{where}: reentrant=True sets no limit, which contradicts "
-            f"concurrency={quoted(concurrency)}; leave one of them out"
-        )
-    if reentrant is False and most != 1:
-        raise ValueError(
-            f"{where}: reentrant=False allows one handler at a time, which contradicts "
+            f"{where}: reentrant={reentrant} {means}, which contradicts "
             f"concurrency={quoted(concurrency)}; leave one of them out"
         )
     return most
@@ -107,12 +102,9 @@ def props(where: str, options: SpawnOptions) -> Props:
         known = ", ".join(SpawnOptions.__annotations__)
         raise TypeError(f"{where}: unknown option {quoted(unknown[0])}; the options are {known}")
     mailbox: Any = options.get("mailbox")
-    if mailbox is not None and not isinstance(mailbox, Mailbox):
-        hint = f"; write {mailbox.__name__}()" if isinstance(mailbox, type) else ""
-        raise TypeError(
-            f"{where}: mailbox must be a Mailbox such as MemoryMailbox(100), got "
-            f"{quoted(mailbox)}{hint}"
-        )
+    if mailbox is not None:
+        expected = "a Mailbox such as MemoryMailbox(100)"
+        check_type(where, "mailbox", mailbox, Mailbox, expected, _call_it(mailbox))
     made = Props(
         mailbox,
         _middlewares(where, options["middlewares"]) if "middlewares" in options else None,
@@ -122,23 +114,18 @@ def props(where: str, options: SpawnOptions) -> Props:
     return DEFAULT if made == DEFAULT else made
 
 
+def _call_it(given: object) -> str:
+    return f"; write {given.__name__}()" if isinstance(given, type) else ""
+
+
 def _middlewares(where: str, given: Any) -> tuple[Middleware, ...]:
-    if isinstance(given, Middleware):
-        raise TypeError(
-            f"{where}: middlewares must be a list, got {quoted(given)}; write "
-            f"[{type(given).__name__}()]"
-        )
-    if isinstance(given, type) or not hasattr(given, "__iter__"):
-        hint = f"; write [{given.__name__}()]" if isinstance(given, type) else ""
+    if isinstance(given, Middleware | type) or not hasattr(given, "__iter__"):
+        cls = type(given) if isinstance(given, Middleware) else given
+        hint = f"; write [{cls.__name__}()]" if isinstance(cls, type) else ""
         raise TypeError(f"{where}: middlewares must be a list, got {quoted(given)}{hint}")
     found = tuple(given)
-    for middleware in found:
-        if not isinstance(middleware, Middleware):
-            made = f"; write {middleware.__name__}()" if isinstance(middleware, type) else ""
-            raise TypeError(
-                f"{where}: middlewares must be objects of Middleware, got "
-                f"{quoted(middleware)}{made}"
-            )
+    for each in found:
+        check_type(where, "middlewares", each, Middleware, "objects of Middleware", _call_it(each))
     return found
 
 

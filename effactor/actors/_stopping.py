@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, Literal, final
+from typing import Any, Final, Literal, final
 
-from effactor._arguments import number
+from effactor._arguments import check_type, number
 from effactor._quoting import quoted
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 class StopMode(Enum):
@@ -82,12 +80,8 @@ class When:
         Raises:
             ValueError: If *then* is not a shutdown mode, or *poll* is not greater than 0.
         """
-        condition: Any = self.condition
-        if not callable(condition):
-            raise TypeError(
-                "When: condition must be a function without arguments, got "
-                f"{quoted(condition)}; write When(lambda: ...)"
-            )
+        expected, hint = "a function without arguments", "; write When(lambda: ...)"
+        check_type("When", "condition", self.condition, Callable, expected, hint)
         if self.then not in _MANNERS:
             raise ValueError(
                 f'When: then must be "now", "after_current" or "drain", got {quoted(self.then)}'

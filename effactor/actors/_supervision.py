@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final, cast
 
 from typing_extensions import override
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import is_one_of
 from effactor.schedules._schedule import Schedule
@@ -114,11 +114,8 @@ class SupervisorStrategy:
                 f"{name}: decider must be a plain function that returns a Directive, got the "
                 f"coroutine function {quoted(decider)}"
             )
-        if self.backoff is not None and not isinstance(self.backoff, Schedule):  # pyright: ignore[reportUnnecessaryIsInstance]
-            wrong = self.backoff
-            raise TypeError(
-                f"{name}: backoff must be a Schedule such as exponential(0.1), got {quoted(wrong)}"
-            )
+        expected = "a Schedule such as exponential(0.1)"
+        check_type(name, "backoff", self.backoff, Schedule | None, expected)
 
     def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
         """Return the children that restart or stop together with the failed child.

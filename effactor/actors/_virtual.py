@@ -7,7 +7,8 @@ from typing import Any, NamedTuple, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._arguments import check_type
+from effactor._quoting import class_of, quoted
 from effactor._type_hints import module_of
 from effactor.actors._actor import Actor
 
@@ -95,26 +96,17 @@ class VirtualId(NamedTuple):
 
 def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
     """Check a class and an id, and make their name."""
-    if not _is_class(actor):
-        msg = (
+    if not (isinstance(actor, type) and issubclass(actor, Actor)):
+        kind = class_of(actor)
+        hint = f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
+        raise TypeError(
             f"{where}: cls must be an actor class that can be imported by its name, got "
-            f"{quoted(actor)}"
+            f"{quoted(actor)}{hint}"
         )
-        raise TypeError(msg + _written(actor))
-    if not isinstance(id_, str):
-        raise TypeError(f"{where}: id must be a string, got {quoted(id_)}; write str(...)")
+    check_type(where, "id", id_, str, "a string", "; write str(...)")
     if not id_:
         raise ValueError(f"{where}: id must not be empty")
     return VirtualId(f"{module_of(actor)}.{actor.__qualname__}", id_)
-
-
-def _is_class(given: object) -> bool:
-    return isinstance(given, type) and issubclass(given, Actor)
-
-
-def _written(given: object) -> str:
-    kind = type(given)
-    return f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
 
 
 class RegistryStore(ABC):

@@ -1,11 +1,10 @@
 """`History`: records the operations of clients, with their start, end and outcome.
 
-A wrong `fail` would cause false violations. So an uncertain outcome counts as unknown (Jepsen's
-`info`).
+The four kinds of records are Jepsen's: invoke, ok, fail and info. A wrong `fail` would cause false
+violations, so an uncertain outcome is recorded as `info`.
 
-The order of the records is the real-time order: an operation that ended before another
-began precedes it. So it holds in the simulator too, where virtual time may stand still.
-The four kinds of records are Jepsen's: invoke, ok, fail, info.
+The order of the records is the real-time order: an operation that ended before another began
+precedes it. Times are only for reports, because virtual time may stand still.
 """
 
 from __future__ import annotations
@@ -75,33 +74,6 @@ def _never_handled(error: AskFailed, ref: ActorRef[Any], message: object) -> boo
 
 
 Classes = tuple[type[Any], ...]
-
-
-def asking(
-    history: History,
-    ref: ActorRef[Any],
-    message: Any,
-    operation: Any,
-    client: str | None,
-    timeout: float | None,
-    no_effect: Classes,
-) -> Program[Any, Any]:
-    """Make the program of `History.free_ask`."""
-    ask = free_ask(ref, message, timeout=timeout)
-    recorded = message if operation is None else operation
-    return _recorded(history, recorded, ask, client, _AskOutcome(ref, message, no_effect))
-
-
-def running(
-    history: History,
-    operation: Any,
-    source: Program[Any, Any, Any],
-    client: str | None,
-    no_effect: Classes,
-) -> Program[Any, Any, Any]:
-    """Make the program of `History.free_record`."""
-    source = a_program("history.free_record", "program", source)
-    return _recorded(history, operation, source, client, _RunOutcome(no_effect))
 
 
 @program
@@ -303,11 +275,7 @@ class History:
                 f"history.{outcome}: operation {number} has ended already: {operation}"
             )
         self._operations[number] = replace(
-            operation,
-            end=self._records,
-            outcome=outcome,
-            result=result,
-            ended_at=self._now(at),
+            operation, end=self._records, outcome=outcome, result=result, ended_at=self._now(at)
         )
         self._records += 1
 
@@ -365,7 +333,9 @@ class History:
         Returns:
             A program with the same result as `free_ask`.
         """
-        return asking(self, ref, message, operation, client, timeout, no_effect)
+        ask = free_ask(ref, message, timeout=timeout)
+        recorded = message if operation is None else operation
+        return _recorded(self, recorded, ask, client, _AskOutcome(ref, message, no_effect))
 
     def free_record(
         self,
@@ -388,7 +358,8 @@ class History:
         Returns:
             A program that ends as *program* does.
         """
-        return running(self, operation, program, client, no_effect)
+        source = a_program("history.free_record", "program", program)
+        return _recorded(self, operation, source, client, _RunOutcome(no_effect))
 
     # ------------------------------------------------------------ in async code
 

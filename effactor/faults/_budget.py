@@ -1,8 +1,8 @@
 """`Faults`: the possible faults of a run, their budget, and which of them are recoverable.
 
-A predicate checks the situation after a possible fault. If it returns False, the fault does not
-happen. So the simulator skips faults that no design could survive, as those of TigerBeetle and
-FoundationDB do.
+The predicate `recoverable` checks the situation after a possible fault. If it returns False, the
+fault does not happen. So the simulator skips faults that no design could survive, as the
+simulators of TigerBeetle and FoundationDB do.
 """
 
 from __future__ import annotations
@@ -98,11 +98,9 @@ class Faults:
         self.actors: dict[Kind, frozenset[str] | None] = {}
         for kind in KINDS:
             self._permit(kind, given[kind])
-        if recoverable is not None and not callable(recoverable):
-            raise TypeError(
-                "Faults: recoverable must be a function of the Situation, such as "
-                f"minority_of(group), got {quoted(recoverable)}"
-            )
+        if recoverable is not None:
+            expected = "a function of the Situation, such as minority_of(group)"
+            check_type("Faults", "recoverable", recoverable, Callable, expected)
         self.recoverable: Recoverable | None = recoverable
         self.plan: tuple[Fault, ...] = _plan(plan)
         self.heal: tuple[str, ...] | None = None
@@ -135,19 +133,16 @@ class Faults:
         self.most[kind] = self.actors[kind] = None
         if permission is True:
             return
+        wrong = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
         if isinstance(permission, int):
             if permission < 1:
-                raise ValueError(
-                    f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
-                )
+                raise ValueError(wrong)
             self.most[kind] = permission
             return
         if isinstance(permission, str | ActorRef) or (callable(permission) and kind in _BY_NAME):
             permission = (permission,)
         if not isinstance(permission, Iterable):
-            raise TypeError(
-                f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
-            )
+            raise TypeError(wrong)
         names = frozenset(_name(kind, where, each) for each in permission)  # pyright: ignore[reportUnknownVariableType]
         if not names:
             raise ValueError(
@@ -228,15 +223,12 @@ class Faults:
             value = most if actors is None else tuple(sorted(actors))
             said.append(f"{kind}={True if value is None else value!r}")
         if self.recoverable is not None:
-            said.append(
-                f"recoverable={getattr(self.recoverable, '__qualname__', self.recoverable)}"
-            )
-        said += [f"plan={self.plan!r}"] if self.plan else []
-        said += [f"heal={self.heal!r}"] if self.heal is not None else []
+            name = getattr(self.recoverable, "__qualname__", self.recoverable)
+            said.append(f"recoverable={name}")
         usual = inspect.signature(Faults).parameters
-        for name in ("heal_after", "lasting", "skew", "drift"):
-            value = getattr(self, name)
-            said += [f"{name}={value!r}"] if value != usual[name].default else []
+        for name in ("plan", "heal", "heal_after", "lasting", "skew", "drift"):
+            if (value := getattr(self, name)) != usual[name].default:
+                said.append(f"{name}={value!r}")
         return f"Faults({', '.join(said)})"
 
 
@@ -251,15 +243,10 @@ def _name(kind: Kind, where: str, each: Any) -> str:
 
 
 def _plan(plan: Any) -> tuple[Fault, ...]:
-    if isinstance(plan, Fault):
-        plan = (plan,)
-    faults = tuple(plan)
+    faults = (plan,) if isinstance(plan, Fault) else tuple(plan)
+    expected = "a list of faults, as in plan=(crash('/payment', before_event=3),)"
     for fault in faults:
-        if not isinstance(fault, Fault):
-            raise TypeError(
-                "Faults: plan must be a list of faults, as in plan=(crash('/payment', "
-                f"before_event=3),), got {quoted(fault)}"
-            )
+        check_type("Faults", "plan", fault, Fault, expected)
     return faults
 
 

@@ -115,16 +115,10 @@ _MOST: Final = 1e9
 
 def check_clock(where: str, skew: object, drift: object) -> None:
     """Check the skew and the drift of a clock."""
-    for name, number in (("skew", skew), ("drift", drift)):
-        if (
-            isinstance(number, bool)
-            or not isinstance(number, int | float)
-            or not abs(number) <= _MOST
-        ):
-            raise ValueError(
-                f"{where}: {name} must be a number from {-_MOST:g} to {_MOST:g}, got "
-                f"{quoted(number)}"
-            )
+    for name, value in (("skew", skew), ("drift", drift)):
+        if isinstance(value, bool) or not isinstance(value, int | float) or not abs(value) <= _MOST:
+            bounds = f"from {-_MOST:g} to {_MOST:g}"
+            raise ValueError(f"{where}: {name} must be a number {bounds}, got {quoted(value)}")
     if isinstance(drift, int | float) and drift <= -1:
         raise ValueError(
             f"{where}: drift must be > -1, or time would run backwards, got {quoted(drift)}"
@@ -141,13 +135,9 @@ def sides_of(where: str, sides: tuple[Any, ...], *, one_way: bool) -> str:
     """Write down who cannot reach whom."""
     groups: list[str] = []
     for side in sides:
-        if isinstance(side, str) and side != "*":
-            raise TypeError(
-                f"{where}: each side is a list of actors, as in [{quoted(side)}], got "
-                f"{quoted(side)}"
-            )
-        if isinstance(side, ActorRef):
-            raise TypeError(f"{where}: each side is a list of actors, as in [ref], got one actor")
+        if isinstance(side, ActorRef) or (isinstance(side, str) and side != "*"):
+            one, got = (quoted(side),) * 2 if isinstance(side, str) else ("ref", "one actor")
+            raise TypeError(f"{where}: each side is a list of actors, as in [{one}], got {got}")
         paths = ["*" if actor == "*" else path_of(where, actor) for actor in side]
         if not paths:
             raise ValueError(f"{where}: a side must not be empty")
