@@ -226,9 +226,9 @@ class Faults:
             name = getattr(self.recoverable, "__qualname__", self.recoverable)
             said.append(f"recoverable={name}")
         usual = inspect.signature(Faults).parameters
-        for name in ("plan", "heal", "heal_after", "lasting", "skew", "drift"):
-            if (value := getattr(self, name)) != usual[name].default:
-                said.append(f"{name}={value!r}")
+        rest = ("plan", "heal", "heal_after", "lasting", "skew", "drift")
+        values = {name: getattr(self, name) for name in rest}
+        said += [f"{name}={v!r}" for name, v in values.items() if v != usual[name].default]
         return f"Faults({', '.join(said)})"
 
 

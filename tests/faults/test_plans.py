@@ -354,7 +354,7 @@ def test_an_unhealed_program_says_it_was_a_planned_fault_that_broke_it() -> None
 
 api: Any = interpreters
 plans: Any = faults_of_users
-core: Any = effactor
+core: Any = effactor.programs
 WRONG: list[tuple[Any, str]] = [
     (lambda: plans.crash("/a"), "crash: set exactly one of .* got none"),
     (lambda: plans.crash("/a", before_event=1, at=2.0), "got 2"),
