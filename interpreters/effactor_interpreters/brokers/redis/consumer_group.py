@@ -419,11 +419,7 @@ class GroupAtServer:
 
     def _range(self, assigned: Assigned) -> tuple[str, str, str]:
         """Say where the messages are: Redis counts from 1."""
-        return (
-            f"{self._log_key}:{assigned.partition}",
-            str(assigned.first + 1),
-            str(assigned.end),
-        )
+        return (f"{self._log_key}:{assigned.partition}", str(assigned.first + 1), str(assigned.end))
 
     def _set_timer(self, rules: ConsumerGroup[str], ends: list[int], now: float) -> None:
         """Look again when time alone lets a member take a message."""

@@ -280,11 +280,7 @@ class Cell(TaskProtocol, FiberOwner):
         return None
 
     async def ask(
-        self,
-        message: object,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for its reply."""
         return await ask_in_envelope(self, message, timeout, options)

@@ -225,11 +225,7 @@ class ConfiguredCell(Cell):
 
     @override
     async def ask(
-        self,
-        message: object,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         system = self.system
         if options is None and not system.limits and system.native and system.spend():
@@ -424,12 +420,7 @@ def _begins_with_message(inbox: Any) -> bool:
 
 
 def configured(
-    system: System,
-    actor: Actor[Any],
-    parent: Cell | None,
-    path: str,
-    props: Props,
-    factory: Any,
+    system: System, actor: Actor[Any], parent: Cell | None, path: str, props: Props, factory: Any
 ) -> ConfiguredCell:
     """Make a cell with configuration for an actor that *factory* has made."""
     cell = ConfiguredCell(system, actor, parent, path)

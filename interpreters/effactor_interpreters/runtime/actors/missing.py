@@ -31,11 +31,7 @@ class MissingActor:
         self._ref = ref
 
     async def ask(
-        self,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Never:
         """Fail, because the actor does not exist."""
         waiting_time("ask", timeout)

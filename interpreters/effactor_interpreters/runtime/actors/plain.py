@@ -49,11 +49,7 @@ class PlainCell(Cell):
 
     @override
     async def ask(
-        self,
-        message: object,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         system = self.system
         if options is not None or system.limits:

@@ -148,11 +148,7 @@ async def join(cell: Cell) -> None:
 
 
 def enter_in_envelope(
-    cell: Cell,
-    message: object,
-    asker: Asker,
-    timeout: float | None,
-    options: SendOptions | None,
+    cell: Cell, message: object, asker: Asker, timeout: float | None, options: SendOptions | None
 ) -> Any:
     """Do the same as `enter`, with an envelope if there is more to carry than a time limit.
 

@@ -121,12 +121,7 @@ class Orchestrating:
         return made.run(self._cell, Lash(FirstSuccess(programs), _unwrapped))
 
     def zip(
-        self,
-        a: Any,
-        b: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]:
         """Ask two actors concurrently. A failure interrupts the other ask."""
         asks = _Asks("zip", timeout, _for_several("zip", options))

@@ -261,11 +261,7 @@ class ActorSystem:
         self, target: str, message: Any, *, options: SendOptions | None = None
     ) -> None: ...
     async def tell(
-        self,
-        target: ActorRef[Any] | str,
-        message: Any,
-        *,
-        options: SendOptions | None = None,
+        self, target: ActorRef[Any] | str, message: Any, *, options: SendOptions | None = None
     ) -> None:
         """Send a message to an actor, given by its path or ref, without waiting for a reply.
 
@@ -455,11 +451,7 @@ class ActorSystem:
     # ------------------------------------------------------------ the end
 
     async def shutdown(
-        self,
-        mode: ShutdownMode = "drain",
-        *,
-        timeout: float | None = 10.0,
-        together: bool = False,
+        self, mode: ShutdownMode = "drain", *, timeout: float | None = 10.0, together: bool = False
     ) -> None:
         """Shut the system down, and wait until all actors have stopped.
 

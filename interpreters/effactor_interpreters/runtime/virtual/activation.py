@@ -77,11 +77,7 @@ class Activation:
     cell: ConfiguredCell
 
     def __init__(
-        self,
-        activations: Activations,
-        name: VirtualId,
-        kind: Callable[[], Actor[Any]],
-        how: Props,
+        self, activations: Activations, name: VirtualId, kind: Callable[[], Actor[Any]], how: Props
     ) -> None:
         self.name: VirtualId = name  # its class and id
         self.kind: Callable[[], Actor[Any]] = kind  # its class, or what makes it
