@@ -78,6 +78,14 @@ def test_without_a_loop_a_system_says_what_it_needs() -> None:
         spawning.send(None)
 
 
+@pytest.mark.parametrize("name", ["strategy", "ask_timeout", "name"])
+def test_a_setting_cannot_be_assigned_later(name: str) -> None:
+    system = ActorSystem("bank")
+    with pytest.raises(AttributeError, match=name):
+        setattr(system, name, None)
+    assert weakref.ref(system)() is system
+
+
 def test_without_a_loop_an_actor_does_not_start() -> None:
     starting = Echo().start()
     with pytest.raises(

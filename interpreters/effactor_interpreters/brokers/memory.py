@@ -222,10 +222,7 @@ class _Group:
     def wait(self, member: GroupMember, ends: list[int], now: float) -> None:
         """Wake a member when there may be a message for it."""
         self.waiting[member] = None
-        change = None
-        if self._timer is None:
-            change = self.rules.next_change(ends, now)
-        if change is not None:
+        if self._timer is None and (change := self.rules.next_change(ends, now)) is not None:
             # A little later, because a timer may fire early by the clock's resolution.
             delay = change - now + 0.001
             self._timer = asyncio.get_running_loop().call_later(delay, self._time_is_over)
@@ -282,9 +279,8 @@ class GroupMember:
             if is_held:
                 self._broker.accept(*publication)
             done()
-        assigned = Assigned(
-            batch.partition, first, first + len(batch.messages), batch.tries, batch.lease
-        )
+        end = first + len(batch.messages)
+        assigned = Assigned(batch.partition, first, end, batch.tries, batch.lease)
         now = asyncio.get_running_loop().time()
         goes_on = group.rules.acknowledge(self, assigned, first + handled, now)
         group.log.forget(batch.partition)

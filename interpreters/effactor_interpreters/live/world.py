@@ -225,7 +225,6 @@ class LiveWorld:
         self, seconds: float, callback: Callable[[], object], what: str
     ) -> asyncio.TimerHandle:
         """Set a timer of the loop."""
-        del what
         return self._loop.call_later(seconds, callback)
 
     def schedule(self, drain: Callable[[], None]) -> None:
@@ -272,7 +271,6 @@ class LiveWorld:
 
     def from_thread(self, what: str, function: Callable[[], object]) -> None:
         """Call the function on the loop's thread."""
-        del what
         self._loop.call_soon_threadsafe(function, context=outside_threads())
 
     def wake(self, cell: ConfiguredCell) -> None:
@@ -288,7 +286,6 @@ class LiveWorld:
 
     def new_mailbox(self, cell: Cell) -> deque[Any]:
         """Make an ordinary queue."""
-        del cell
         return deque()
 
     def put_back(self, cell: Cell, items: list[Any]) -> None:
@@ -308,7 +305,6 @@ class LiveWorld:
         self, reply: Any, source: Cell, what: str, envelope: MessageEnvelope | None = None
     ) -> Any:
         """Settle replies directly."""
-        del source, what, envelope
         return reply
 
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:

@@ -16,7 +16,7 @@ from effactor_interpreters.remote.encoding import write, write_options
 from effactor_interpreters.remote.hosted import HostedActors
 from effactor_interpreters.remote.pending import PendingRequests, Request
 from effactor_interpreters.runtime.messages.dead_letters import NOBODY, UNDELIVERED, arrived
-from effactor_interpreters.runtime.messages.replies import handler_failed, when_settled
+from effactor_interpreters.runtime.messages.replies import handler_failed, settle, when_settled
 from effactor_interpreters.runtime.virtual.activation import forward
 
 if TYPE_CHECKING:
@@ -245,11 +245,8 @@ class RemoteActors:
         elif loop.time() < until:
             way.pause = loop.call_later(_PAUSE, self._look, name, way)
         elif processes:
-            count = len(processes)
-            reason = (
-                f"is ambiguous: {count} processes have a system named {name!r}; rename the others"
-            )
-            self._give_up(way, reason)
+            several = f"{len(processes)} processes have a system named {name!r}"
+            self._give_up(way, f"is ambiguous: {several}; rename the others")
         else:
             self._give_up(way, f"is unreachable: no process has a system named {name!r}")
 
@@ -309,8 +306,7 @@ def _told(envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
     if isinstance(error, ActorStopped):
         reason, why = error.reason, NOBODY
     envelope.cell.system.dead_letter(envelope.message, error.target, reason, why)
-    if envelope.room is not None and not envelope.room.done():
-        envelope.room.set_result(None)
+    settle(envelope.room)
 
 
 @lru_cache(maxsize=_MOST_CELLS)

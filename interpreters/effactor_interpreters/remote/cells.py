@@ -11,14 +11,8 @@ from effactor.actors._ref import ActorRef
 from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
+from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.replies import (
-    ROOM_OF,
-    RoomWait,
-    new_reply,
-    outcome,
-    when_settled,
-)
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.states import SUSPENDED
 
@@ -68,21 +62,23 @@ class RemoteCell(Cell):
         if type(item) is MessageEnvelope:
             self._actors.send(item)
         else:
-            self._refuse()
+            raise _only_messages(self._path)
 
     @override
     async def tell(self, message: Any, options: SendOptions | None = None) -> None:
         """Send a message, and wait until the mailbox has it."""
         room = self.send(message, options, None)
         if room is not None:
-            await outcome(room)
+            await replies.outcome(room)
 
     @override
     def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
         envelope = tell_in_envelope(self, message, options, "tell")
         if envelope.under_way is not None:
-            envelope.room = new_reply(self, ROOM_OF, fiber, RoomWait)
-            when_settled(envelope.room, envelope.under_way.cancel)  # if the sender leaves first
+            envelope.room = replies.new_reply(self, replies.ROOM_OF, fiber, replies.RoomWait)
+            replies.when_settled(
+                envelope.room, envelope.under_way.cancel
+            )  # if the sender leaves first
         return envelope.room
 
     @override
@@ -99,18 +95,11 @@ class RemoteCell(Cell):
     @property
     @override
     def cold_state(self) -> Never:
-        self._refuse()
-
-    def _refuse(self) -> Never:
         raise _only_messages(self._path)
 
 
-_SENDING: Final = frozenset(
-    {
-        *("ask", "ask_nowait", "ask_stream", "ask_threadsafe"),
-        *("tell", "tell_nowait", "tell_threadsafe"),
-    }
-)
+_ASKING: Final = frozenset({"ask", "ask_nowait", "ask_stream", "ask_threadsafe"})
+_SENDING: Final = _ASKING | {"tell", "tell_nowait", "tell_threadsafe"}
 
 
 @final

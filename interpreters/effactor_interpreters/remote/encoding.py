@@ -28,10 +28,8 @@ def codec_of(kinds: tuple[Any, ...], others: Codec) -> Codec:
     """Return a codec for some types, as far as they can travel, and those of another codec."""
     codec = others
     for kind in kinds:
-        try:
+        with suppress(TypeError, ValueError):  # such as Any, a protocol or a type variable
             codec = Codec(codec, kind)
-        except (TypeError, ValueError):
-            continue  # such as Any, a protocol or a type variable
     return codec
 
 

@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
 
 
+_DECLARE = "declare the class in a handler of the actor, or write RedisBroker(..., codec=...)"
+
+
 @final
 class RemoteReply:
     """The reply object for a request of another process."""
@@ -107,7 +110,6 @@ class RemoteReply:
 
     def cancel(self, msg: Any = None) -> bool:
         """Cancel the handler."""
-        del msg
         if not self.leave():
             return False
         if self.task is not None:
@@ -201,21 +203,17 @@ class HostedActors:
         """Give a message to its actor."""
         reply = self.reply_to(number.decode())
         self.open[reply.number] = reply
-        reply.add_done_callback(self._forget)
+        reply.add_done_callback(lambda _: self.open.pop(reply.number, None))
         try:
             self._serve(decode(header), data, reply)
         except Exception as error:  # such as that of a virtual actor's constructor
             reply.handler_failed(error)
 
-    def _forget(self, reply: RemoteReply) -> None:
-        self.open.pop(reply.number, None)
-
     def _serve(self, about: dict[str, Any], data: bytes, reply: RemoteReply) -> None:
         system, path = self._systems.get(about["system"]), about["path"]
-        target = f"/{about['system']}{path}"
         if system is None:
             reason = "belongs to a system that was shut down"
-            reply.set_exception(ActorStopped(target, None, reason))
+            reply.set_exception(ActorStopped(f"/{about['system']}{path}", None, reason))
             return
         cell = system.cells.get(path)
         if cell is None and system.virtual_actors is not None:
@@ -224,9 +222,7 @@ class HostedActors:
         if about["what"] == "lookup":
             reply.set_result(None if cell is not None else list(system.nearest(path)))
         elif cell is None:
-            nearest = system.nearest(path)
-            hint = f" (did you mean {' or '.join(nearest)}?)" if nearest else ""
-            reply.set_exception(ActorStopped(target, None, f"does not exist{hint}"))
+            reply.set_exception(system.missing(path, None))
         else:
             reply.message, reply.cell = self._decode(cell, Encoded(about["type"], data)), cell
             deliver = _tell if about["what"].startswith("tell") else _ask
@@ -236,10 +232,7 @@ class HostedActors:
         try:
             return codec_of(cell.behavior.message_types, self._codec).decode(encoded)
         except Undecodable as error:
-            hint = (
-                "declare the class in a handler of the actor, or write RedisBroker(..., codec=...)"
-            )
-            raise Undecodable(*encoded, f"{error.reason}; {hint}") from None
+            raise Undecodable(*encoded, f"{error.reason}; {_DECLARE}") from None
 
     def _left(self, number: bytes) -> None:
         if (reply := self.open.get(number.decode())) is not None:

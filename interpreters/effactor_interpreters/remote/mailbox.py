@@ -27,7 +27,7 @@ from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
-from effactor_interpreters.runtime.messages.replies import handler_failed
+from effactor_interpreters.runtime.messages.replies import handler_failed, settle
 from effactor_interpreters.runtime.topics.group_consumer import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
@@ -127,8 +127,7 @@ class _Outcome:
 
     def set_result(self, value: Any) -> None:
         """Settle with the reply of the handler."""
-        if self._is_awaited:
-            self._reply.set_result(value)
+        settle(self._reply, value)
         self.ended.set_result(None)
 
     def handler_failed(self, error: BaseException) -> None:

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
-from effactor._arguments import count, number
-from effactor._quoting import quoted
+from effactor._arguments import check_type, count, number
 from effactor.topics._broker import Broker
 from effactor.topics._codecs import Codec
 from effactor_interpreters.brokers.redis.client import (
@@ -59,16 +58,10 @@ async def lag(session: Session) -> list[Lag]:
         ends = dict(pairs(counts))
         for group, state in pairs(groups):
             rules = decode(state)
-            found += [
-                Lag(
-                    name.decode(),
-                    group.decode(),
-                    partition,
-                    int(ends.get(str(partition).encode(), 0)) - first,
-                    len(rules.get("members", ())),
-                )
-                for partition, first in enumerate(rules["next"])
-            ]
+            members = len(rules.get("members", ()))
+            for partition, first in enumerate(rules["next"]):
+                behind = int(ends.get(str(partition).encode(), 0)) - first
+                found.append(Lag(name.decode(), group.decode(), partition, behind, members))
     return sorted(found)
 
 
@@ -112,13 +105,8 @@ class RedisBroker(Broker):
         self._capacity = count(where, "capacity", capacity)
         number(where, "patience", patience, least=0.1)
         self.codec: Final = codec or Codec()
-        checked: dict[str, tuple[Any, type]] = {
-            "prefix": (prefix, str),
-            "codec": (self.codec, Codec),
-        }
-        for name, (value, kind) in checked.items():
-            if not isinstance(value, kind):
-                raise TypeError(f"{where}: {name} must be a {kind.__name__}, got {quoted(value)}")
+        check_type(where, "prefix", prefix, str, "a str")
+        check_type(where, "codec", self.codec, Codec, "a Codec")
         connect, address = redis_clients(where, server)
         self._listeners: tuple[Listener, ...] = ()
         self.session: Final = Session(connect, address, prefix, patience)

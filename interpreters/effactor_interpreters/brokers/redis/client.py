@@ -16,11 +16,9 @@ from effactor.topics._codecs import Encoded
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor.topics._topic import Topic
-
-
-if TYPE_CHECKING:
     from msgspec.json import decode, encode
+
+    from effactor.topics._topic import Topic
 else:
     try:
         from msgspec.json import decode, encode
@@ -164,8 +162,7 @@ def _lost(error: Exception) -> OSError:
     from redis.exceptions import AuthenticationError
 
     if isinstance(error, AuthenticationError):
-        msg = f"the user or the password in the URL is wrong: {error}"
-        return PermissionError(msg)
+        return PermissionError(f"the user or the password in the URL is wrong: {error}")
     return ConnectionError(str(error))
 
 

@@ -426,10 +426,8 @@ class GroupAtServer:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        change = None
-        if any(member.wants for member in self._members.values()):
-            change = rules.next_change(ends, now)
-        if change is not None:
+        is_wanted = any(member.wants for member in self._members.values())
+        if is_wanted and (change := rules.next_change(ends, now)) is not None:
             loop = asyncio.get_running_loop()
             # Or earlier, because the member that has the messages may be gone.
             delay = min(change - now + 0.001, self._session.patience)

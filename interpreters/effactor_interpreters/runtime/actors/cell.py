@@ -99,7 +99,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.configured import Configuration
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.context.context import CellContext
-    from effactor_interpreters.runtime.messages.replies import Link
+    from effactor_interpreters.runtime.messages.replies import Link, Reply
     from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
@@ -309,7 +309,6 @@ class Cell(TaskProtocol, FiberOwner):
         Returns:
             A reply that is settled when the message has found room; None if it has.
         """
-        del fiber
         self.tell_nowait(message, options)
 
     def link(self) -> Link | None:
@@ -385,7 +384,7 @@ class Cell(TaskProtocol, FiberOwner):
         elif not isinstance(message, SystemMessage):
             self.system.dead_letter(message, self.full_path, why_stopped(self), NOBODY)
 
-    def unhandled(self, message: Any, reply: Any) -> None:
+    def unhandled(self, message: Any, reply: Reply | None) -> None:
         """Say that no handler takes *message*."""
         error = Unhandled(self.full_path, message, self.behavior.names)
         refuse(self, message, reply, Refusal(error))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from dataclasses import dataclass
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Protocol, cast, final
 
@@ -91,41 +92,29 @@ class Host(Protocol):
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Configuration:
     """What a configured cell has beside its cold state."""
 
-    __slots__ = (
-        "begun",
-        "chain",
-        "dispatcher",
-        "has_limits",
-        "host",
-        "inbox",
-        "is_bare",
-        "middlewares",
-        "policy",
-        "props",
-        "router",
-        "time_to_live",
-    )
+    props: Props  # what its spawn asked for
+    has_limits: bool = False  # whether messages grow too old, or one may be its last
+    is_bare: bool = False  # whether no setting looks at envelopes
+    inbox: Inbox | None = None  # where its messages wait, if its mailbox has rules
+    time_to_live: float | None = None  # seconds that a message may wait, unless its sender says
+    middlewares: tuple[Middleware, ...] = ()  # the outermost first
+    chain: Chain | None = None
+    policy: Policy | None = None  # when it stops by itself
+    dispatcher: Dispatcher | None = None  # where `def` handlers run, if in threads
+    router: Router | None = None  # lets several cells handle its messages at once
+    begun: int = 0  # how many of its middlewares have started, and not stopped
+    host: Host | None = None  # of a virtual actor: starts it, and takes the messages that it leaves
 
-    def __init__(self, props: Props) -> None:
-        self.props: Props = props  # what its spawn asked for
-        self.has_limits: bool = False  # whether messages grow too old, or one may be its last
-        self.is_bare: bool = False  # whether no setting looks at envelopes
-        mailbox = props.mailbox
-        # Where its messages wait, if its mailbox has rules.
-        self.inbox: Inbox | None = None if mailbox is None else mailbox.open()
-        # Seconds that a message may wait, unless its sender says otherwise.
-        self.time_to_live: float | None = None if mailbox is None else mailbox.time_to_live
-        self.middlewares: tuple[Middleware, ...] = props.middlewares or ()  # the outermost first
-        self.chain: Chain | None = Chain(self.middlewares) if self.middlewares else None
-        self.policy: Policy | None = None  # when it stops by itself
-        self.dispatcher: Dispatcher | None = None  # where `def` handlers run, if in threads
-        self.router: Router | None = None  # lets several cells handle its messages at once
-        self.begun: int = 0  # how many of its middlewares have started, and not stopped
-        # Of a virtual actor: what starts it, and takes the messages that it leaves.
-        self.host: Host | None = None
+    def __post_init__(self) -> None:
+        mailbox, middlewares = self.props.mailbox, self.props.middlewares
+        if mailbox is not None:
+            self.inbox, self.time_to_live = mailbox.open(), mailbox.time_to_live
+        if middlewares:
+            self.middlewares, self.chain = middlewares, Chain(middlewares)
 
     def settle(self) -> None:
         """Find out what its messages need, when a setting was added."""
@@ -207,14 +196,6 @@ class ConfiguredCell(Cell):
         super().crashed(error)
 
     @property
-    def is_busy(self) -> bool:
-        """Whether it handles a message, or has some to handle."""
-        router = self.configuration_made.router
-        return (
-            self.state != IDLE or bool(self.mailbox) or (router is not None and bool(router.busy))
-        )
-
-    @property
     def can_take(self) -> bool:
         """Whether what comes next in its inbox could be handled now: a message, or its stop."""
         router, queue = self.configuration_made.router, self.queue
@@ -227,13 +208,14 @@ class ConfiguredCell(Cell):
     async def ask(
         self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
+        # Shortcut of `ask_in_envelope`, for an idle actor. Without it an ask takes 1.8 times as
+        # long with a bounded mailbox, and 1.7 times with a pool.
         system = self.system
         if options is None and not system.limits and system.native and system.spend():
             # First: a timeout that is refused must not take a routee.
             waits = system.ask_timeout if timeout is None else patience(system, timeout, "ask")
             idle = self.idle_cell()
             if idle is not None:
-                # The same as in `ask_in_envelope`, in fewer calls.
                 limit = None if waits is None else system.time() + waits
                 mailbox: Any = self.mailbox
                 if mailbox.configuration.is_bare and mailbox.takes_bare:

@@ -5,12 +5,11 @@ Asks of it fail, and messages told to it become dead letters.
 
 from __future__ import annotations
 
-from concurrent.futures import Future
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never
 
 from effactor._arguments import waiting_time
 from effactor.programs._operation import check_stop_mode
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
 
@@ -21,14 +20,12 @@ if TYPE_CHECKING:
 
 
 @known_as("ActorRef")
+@dataclass(eq=False, repr=False, slots=True)
 class MissingActor:
-    """What a ref is bound to if it names no living actor."""
+    """Has those methods of a cell that are called on the result of `Registry.target`."""
 
-    __slots__ = ("_ref", "_system")
-
-    def __init__(self, system: System, ref: ActorRef[Any]) -> None:
-        self._system = system
-        self._ref = ref
+    _system: System
+    _ref: ActorRef[Any]
 
     async def ask(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
@@ -37,23 +34,9 @@ class MissingActor:
         waiting_time("ask", timeout)
         raise self._system.nobody(self._ref, message)
 
-    def ask_nowait(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Any:
-        """Fail, because the actor does not exist."""
-        waiting_time("ask_nowait", timeout)
-        future = self._system.loop.create_future()
-        future.set_exception(self._system.nobody(self._ref, message))
-        return future
-
-    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
-        """Make a dead letter of it."""
-        error = self._system.nobody(self._ref, message)
-        self._system.dead_letter(message, error.target, error.reason, NOBODY)
-
     async def tell(self, message: Any, options: SendOptions | None = None) -> None:
         """Make a dead letter of it."""
-        self.tell_nowait(message)
+        self._system.tell_nobody(self._ref, message)
         await self._system.let_others_run()
 
     def ask_stream(
@@ -66,30 +49,6 @@ class MissingActor:
 
         return ReplyStream(begin)
 
-    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None:
-        """Make a dead letter of it."""
-        self.tell_nowait(message)
-
-    def ask_threadsafe(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Future[Any]:
-        """Fail, because the actor does not exist."""
-        failed: Future[Any] = Future()
-        failed.set_exception(self._system.nobody(self._ref, message))
-        return failed
-
     async def stop(self, mode: StopManner) -> None:
         """Do nothing: it has stopped."""
         check_stop_mode("stop", mode)
-
-    def stop_nowait(self, mode: StopManner) -> None:
-        """Do nothing: it has stopped."""
-        check_stop_mode("stop_nowait", mode)
-
-    async def join(self) -> None:
-        """Wait for nothing: it has stopped."""
-
-    @property
-    def is_alive(self) -> bool:
-        """Always false."""
-        return False

@@ -20,7 +20,7 @@ from effactor_interpreters.runtime.dispatch.driver import BATCH
 from effactor_interpreters.runtime.lifecycle.instance import Unstarted
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, MessageEnvelope, opened
-from effactor_interpreters.runtime.messages.replies import Phase, Wait, redirect, wait_for
+from effactor_interpreters.runtime.messages.replies import Phase, Wait, redirect, settle, wait_for
 from effactor_interpreters.runtime.messages.system_messages import Continue, SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import IDLE, NO_MESSAGE, QUEUED, STOPPED
@@ -307,8 +307,7 @@ class Router:
         if self._waits and not any(each.state not in {IDLE, STOPPED} for each in self.routees):
             waits, self._waits = self._waits, []
             for wait in waits:
-                if not wait.done():
-                    wait.set_result(None)
+                settle(wait)
 
     def when_quiet(self, reply: Any) -> None:
         """Settle *reply* when no handler runs any more."""

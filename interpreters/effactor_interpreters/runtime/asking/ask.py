@@ -8,12 +8,7 @@ from typing import TYPE_CHECKING, Any, cast, final
 from effactor._arguments import waiting_time
 from effactor.errors import AskTimeout
 from effactor.programs._operation import check_options
-from effactor_interpreters.runtime.asking.deadlocks import (
-    fail_soon,
-    find_cycle,
-    hangs_on_items,
-    outsider_waits,
-)
+from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.asking.inline import begin, enter, run_inline
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself, when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
@@ -41,6 +36,7 @@ if TYPE_CHECKING:
     from effactor.errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Reply
     from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
 
 
@@ -63,7 +59,7 @@ def limit_of(asker: Any) -> float | None:
     return limited[1] if limited is not None and limited[0] is asker else None
 
 
-def expire(reply: Any, target: Cell, message: Any, timeout: float) -> Callable[[], None]:
+def expire(reply: Reply, target: Cell, message: Any, timeout: float) -> Callable[[], None]:
     """Return the callback of an ask's timer, which settles the reply with `AskTimeout`."""
 
     def expired() -> None:
@@ -122,7 +118,7 @@ class Asker:
     def deadlock(self, cell: Cell, about: Any) -> Deadlock | None:
         """Return why a reply about a message or a `Phase` would never come, if that is certain."""
         waiting = self.blocked
-        return None if waiting is None else find_cycle(waiting, cell, about)
+        return None if waiting is None else deadlocks.find_cycle(waiting, cell, about)
 
     def end_of(self, cell: Cell) -> Any:
         """Return a reply that is settled when an actor has stopped; None if it has.
@@ -236,7 +232,7 @@ def tell_in_envelope(
     return envelope
 
 
-def _under_token(envelope: MessageEnvelope, reply: Any) -> None:
+def _under_token(envelope: MessageEnvelope, reply: Reply) -> None:
     """Let a reply fail when the token of its ask is cancelled."""
     token = envelope.cancellation
     if token is None or reply.done():
@@ -270,13 +266,13 @@ def awaiting(
         timer = cell.system.world.call_later(timeout, expired, what)
         when_settled(reply, timer.cancel)
     elif asker is not None and not asker.guarded and not reply.done():
-        deadlock = find_cycle(asker, cell, message)
+        deadlock = deadlocks.find_cycle(asker, cell, message)
         if deadlock is not None:
-            if hangs_on_items(asker, cell):
-                fail_soon(asker, cell, reply, message)
+            if deadlocks.hangs_on_items(asker, cell):
+                deadlocks.fail_soon(asker, cell, reply, message)
                 return
             reply.cancel()
             raise deadlock
     elif asker is None and cell.system.outsiders is not None and not reply.done():
         # A task or a run that takes the items of a stream.
-        outsider_waits(cell, reply, message)
+        deadlocks.outsider_waits(cell, reply, message)

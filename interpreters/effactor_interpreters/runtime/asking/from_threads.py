@@ -6,6 +6,7 @@ import asyncio
 import weakref
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -54,16 +55,14 @@ def _nothing() -> None:
     """Do nothing."""
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class _Telling:
     """A tell on its way to the loop's thread."""
 
-    __slots__ = ("_begun", "_cell", "_message", "_options")
-
-    def __init__(self, cell: Cell, message: Any, options: SendOptions | None) -> None:
-        self._cell = cell
-        self._message = message
-        self._options = options
-        self._begun = False
+    _cell: Cell
+    _message: Any
+    _options: SendOptions | None
+    _begun: bool = False
 
     def __call__(self) -> None:
         """Tell, on the loop's thread."""
@@ -78,37 +77,30 @@ class _Telling:
     def __del__(self) -> None:
         """Notice that the loop has closed without calling this."""
         if not self._begun:
-            self._cell.system.dead_letter(
-                self._message, self._cell.full_path, _LOOP_CLOSED, _LOOP_CLOSED
-            )
+            cell = self._cell
+            cell.system.dead_letter(self._message, cell.full_path, _LOOP_CLOSED, _LOOP_CLOSED)
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class _Reply:
     """Where the reply of an ask from another thread goes, once there is one.
 
     Held weakly, so that a thread which waits does not keep alive what can come no more.
     """
 
-    __slots__ = ("future",)
-
-    def __init__(self) -> None:
-        self.future: weakref.ref[Any] | None = None
+    future: weakref.ref[Any] | None = None
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class _Asking:
     """An ask of another thread; the loop, and then the reply, keep it alive."""
 
-    __slots__ = ("_cell", "_message", "_options", "_timeout", "promised", "reply")
-
-    def __init__(
-        self, cell: Cell, message: Any, timeout: float | None, options: SendOptions | None
-    ) -> None:
-        self._cell = cell
-        self._message = message
-        self._timeout = timeout
-        self._options = options
-        self.promised: Future[Any] = Future()
-        self.reply: _Reply = _Reply()
+    _cell: Cell
+    _message: Any
+    _timeout: float | None
+    _options: SendOptions | None
+    promised: Future[Any] = field(default_factory=Future[Any])
+    reply: _Reply = field(default_factory=_Reply)
 
     def __call__(self) -> None:
         """Ask, on the loop's thread."""

@@ -34,26 +34,25 @@ from effactor_interpreters.fibers.signals import (
 )
 from effactor_interpreters.runtime.asking.ask import expire
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
+from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.replies import (
-    END_OF,
-    START_OF,
-    FiberWait,
-    LifecycleWait,
-)
 from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Sequence
 
-    from effactor.actors._ref import StopManner
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import Binding, StopManner
     from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
     from effactor_interpreters.fibers.fiber import Deadline
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Link
     from effactor_interpreters.runtime.system.system import System
+
+    RunAs = Callable[[Cell, Program[Any, Any]], Coroutine[Any, Any, Any]]
 
 
 class Input:
@@ -109,13 +108,13 @@ def make(owner: Any, actor: Callable[[], Any], name: str | None, message: Any) -
     return cell
 
 
-class Starting(FiberWait):
+class Starting(replies.FiberWait):
     """Waits for the `on_started` of an ephemeral actor: what that raises is a failure."""
 
     __slots__ = ("about",)
 
     def __init__(self, fiber: Fiber, target: Cell, about: Any) -> None:
-        super().__init__(fiber, target, START_OF)
+        super().__init__(fiber, target, replies.START_OF)
         self.about: Any = about  # the message that the actor is for
 
     @override
@@ -133,7 +132,7 @@ def start(fiber: Fiber, cell: Cell, about: Any, limit: float | None) -> Any:
     fiber.wait(wait)
     if limit is not None and limit != math.inf and not wait.done():
         what = f"timeout of the start of {cell.ref.path}"
-        wait.timer = world.call_later(limit, expire(wait, cell, START_OF, limit), what)
+        wait.timer = world.call_later(limit, expire(wait, cell, replies.START_OF, limit), what)
     world.deliver(cell, Question((START, wait)))
     return SUSPENDED
 
@@ -272,7 +271,7 @@ class EphemeralAsk(Fiber):
     def _told(self, _kind: int = SUCCESS, _value: Any = None) -> Exit[Any, Any] | None:
         """Wait for the actor's end, and say how the ask will end: others need not wait for that."""
         self._next = self._left
-        wait = LifecycleWait(self, self._cell, END_OF)
+        wait = replies.LifecycleWait(self, self._cell, replies.END_OF)
         self.wait(wait)
         when_stopped(self._cell, wait)
         assert self._ending is not None
@@ -295,22 +294,11 @@ class EphemeralAsk(Fiber):
 
     def link(self) -> Link | None:
         """Return the ask without whose reply it can never go on, if there is one."""
-        return self.pending.link() if isinstance(self.pending, FiberWait) else None
+        return self.pending.link() if isinstance(self.pending, replies.FiberWait) else None
 
     def describe(self) -> str:
         """Say what is waited for."""
         return self.node.describe() if self.pending is None else self.pending.describe()
-
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import Binding, StopManner
-    from effactor.programs._program import Program
-    from effactor_interpreters.runtime.actors.cell import Cell
-
-    RunAs = Callable[[Cell, Program[Any, Any]], Coroutine[Any, Any, Any]]
 
 
 @final
@@ -334,10 +322,7 @@ def start_child(operation: StartChild, fiber: Fiber) -> Any:
     ask = operation.ask
     cell = make(fiber.owner, ask.actor, ask.name, ask.message)
     operation.ref = cell.ref
-    if not cell.starting:
-        return None
-    start(fiber, cell, ask.message, ask.time_limit)
-    return SUSPENDED
+    return start(fiber, cell, ask.message, ask.time_limit) if cell.starting else None
 
 
 class ChildStream(Iterated[Any]):

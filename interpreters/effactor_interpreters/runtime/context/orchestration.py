@@ -165,13 +165,6 @@ def lives(where: str, target: object) -> bool:
     return False
 
 
-def _has_a_name(where: str, target: object) -> ValueError:
-    return ValueError(
-        f"{where}: name is only for a new ephemeral child, but {quoted(target)} is an existing "
-        "actor; leave out name"
-    )
-
-
 def _no_list(where: str, given: tuple[Any, ...]) -> TypeError:
     for each in given:
         if isinstance(each, Awaitable):
@@ -236,7 +229,10 @@ class _Asks:
             check_spawn(where, target, name)
             return AskEphemeral(target, message, timeout, options, name)
         if name is not None:
-            raise _has_a_name(where, target)
+            raise ValueError(
+                f"{where}: name is only for a new ephemeral child, but {quoted(target)} is an "
+                "existing actor; leave out name"
+            )
         is_path: bool = isinstance(target, str)
         if is_path:
             return FlatMap(Lookup(target), lambda ref: Ask(ref, message, timeout, options))

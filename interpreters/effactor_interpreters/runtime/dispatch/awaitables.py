@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from asyncio import CancelledError, iscoroutine, isfuture
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
 from effactor.programs._exits import Interrupted
@@ -22,19 +23,15 @@ _LOG = logging.getLogger("effactor.program")
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Calling:
     """What a fiber waits for while an awaitable runs in a task."""
 
-    __slots__ = ("_fiber", "_operation", "_patience", "task", "withdrawn")
-
-    def __init__(
-        self, fiber: Fiber, operation: Operation[Any, Any], task: asyncio.Future[Any]
-    ) -> None:
-        self._fiber = fiber
-        self._patience: Timer | None = None
-        self._operation = operation
-        self.task: asyncio.Future[Any] = task
-        self.withdrawn: bool = False
+    _fiber: Fiber
+    _operation: Operation[Any, Any]
+    task: asyncio.Future[Any]
+    withdrawn: bool = False
+    _patience: Timer | None = None
 
     def withdraw(self) -> bool:
         """Cancel the task; the fiber goes on when it has ended, or shows that it will not."""

@@ -10,12 +10,14 @@ from __future__ import annotations
 from asyncio import CancelledError
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
+from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
@@ -118,14 +120,8 @@ class Dispatcher:
 
 
 def _wake(loop: Any, waiting: Any, _running: Future[Any]) -> None:
-    def ring() -> None:
-        if not waiting.done():
-            waiting.set_result(None)
-
-    try:
-        loop.call_soon_threadsafe(ring)
-    except RuntimeError:
-        return  # the loop is closed, so no task waits any more
+    with suppress(RuntimeError):  # the loop is closed, so no task waits any more
+        loop.call_soon_threadsafe(settle, waiting)
 
 
 class Dispatchers:

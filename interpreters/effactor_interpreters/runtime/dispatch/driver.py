@@ -21,6 +21,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import PLAIN
+from effactor_interpreters.fibers.signals import Mark
 from effactor_interpreters.runtime.lifecycle.supervision import supervise
 from effactor_interpreters.runtime.mailbox.open_mailbox import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
@@ -53,11 +54,7 @@ BATCH: Final = 128
 """Messages of one cell that are handled before other cells get their turn."""
 
 
-class _Done:
-    """The type of `DONE`."""
-
-
-DONE: Final = _Done()
+DONE: Final = Mark("DONE")
 
 
 @coroutine
@@ -153,11 +150,8 @@ def batch(cell: Cell, inbox: Any) -> Generator[Any, Any, None]:
         except BaseException as error:
             # A driver is closed when its actor is left behind, or at the end of a world.
             if is_fatal(cell, error):
-                died = (
-                    cell.killed
-                    if isinstance(error, GeneratorExit)
-                    else f"stopped because of {quoted(error)}"
-                )
+                is_closed = isinstance(error, GeneratorExit)
+                died = cell.killed if is_closed else f"stopped because of {quoted(error)}"
                 if died is not None:
                     handler_ended(cell, message, reply, died)
                 raise

@@ -34,6 +34,7 @@ from effactor_interpreters.runtime.scheduling.states import RUNNING, STASHED, ST
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Reply
 
 
 PATIENCE: Final = 10.0
@@ -75,24 +76,12 @@ def _end(cell: Cell, driver: Driver | TaskDriver) -> None:
     why = _why(cell)
     if why is None or cell.driver is not driver:
         return
+    text = "a handler of %s still runs%s %g s after it was cancelled (the actor %s); %s"
     if cold_state.thread is not None and not cold_state.thread.done():
-        cell.system.log.error(
-            "a handler of %s still runs in a thread %g s after it was cancelled (the actor %s); a "
-            "thread cannot be cancelled, so the actor waits for it",
-            cell.full_path,
-            PATIENCE,
-            why,
-        )
+        waits = "a thread cannot be cancelled, so the actor waits for it"
+        cell.system.log.error(text, cell.full_path, " in a thread", PATIENCE, why, waits)
         return
-    cell.system.log.error(
-        (
-            "a handler of %s still runs %g s after it was cancelled (the actor %s); the handler "
-            "is closed"
-        ),
-        cell.full_path,
-        PATIENCE,
-        why,
-    )
+    cell.system.log.error(text, cell.full_path, "", PATIENCE, why, "the handler is closed")
     with suppress(Exception):  # it may raise anything, or insist on waiting
         close_handler(cell, driver, why)
     cold_state.envelope = None
@@ -252,15 +241,14 @@ def step(cell: Cell, error: BaseException | None) -> None:
     cell.after_turn()
 
 
-def _handler_raised(cell: Cell, message: Any, reply: Any, error: BaseException) -> None:
+def _handler_raised(cell: Cell, message: Any, reply: Reply, error: BaseException) -> None:
     """End a turn whose handler started on a sender's stack, and raised later."""
     if type(message) is MessageEnvelope:
         message = message.message
     if isinstance(error, FATAL) and not isinstance(error, GeneratorExit):
         if not reply.done():
-            reply.set_exception(
-                RuntimeError(f"{cell.full_path} stopped because of {quoted(error)}")
-            )
+            why = f"{cell.full_path} stopped because of {quoted(error)}"
+            reply.set_exception(RuntimeError(why))
         cell.crashed(error)
         raise error
     if cell.killed is not None and isinstance(error, CancelledError):

@@ -6,7 +6,7 @@ from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.runtime.dispatch.driver import batch
-from effactor_interpreters.runtime.messages.replies import Wait
+from effactor_interpreters.runtime.messages.replies import Wait, settle
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import RUNNING, SUSPENDED
 
@@ -83,8 +83,7 @@ class _FutureWaiter:
         self.future = future
 
     def resume(self) -> None:
-        if not self.future.done():
-            self.future.set_result(None)
+        settle(self.future)
 
 
 @coroutine

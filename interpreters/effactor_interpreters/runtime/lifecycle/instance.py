@@ -19,25 +19,13 @@ from effactor.actors._actor import Actor
 from effactor.actors._supervision import OneForOneStrategy
 from effactor.events import Restarted, SpawnFailed
 from effactor.programs._sending import stash
-from effactor_interpreters.runtime.lifecycle.termination import (
-    close,
-    end_back_off,
-    stop_idle,
-    stopped,
-    when_stopped,
-)
+from effactor_interpreters.runtime.lifecycle import termination
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.mailbox.open_mailbox import put_back, take_messages
+from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.dead_letters import UNSTARTED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
-from effactor_interpreters.runtime.messages.outcomes import WORK, as_raised, is_fatal
-from effactor_interpreters.runtime.messages.replies import (
-    END_OF,
-    START_OF,
-    Wait,
-    handler_failed,
-    wait_for,
-)
+from effactor_interpreters.runtime.messages.outcomes import as_raised, is_fatal
 from effactor_interpreters.runtime.messages.system_messages import Restart, StopRequest
 from effactor_interpreters.runtime.middleware import chain
 from effactor_interpreters.runtime.scheduling.states import STOPPED, instance_of
@@ -54,16 +42,10 @@ if TYPE_CHECKING:
 DEFAULT_STRATEGY = OneForOneStrategy()
 
 
-def _hook(cell: Cell, result: Any) -> Generator[Any, Any, None]:
-    """Finish a hook, whether it was `def`, `async def` or returned a program."""
-    if isinstance(result, WORK):
-        yield from cell.finish(result)
-
-
 def _last_hook(cell: Cell, name: str, *args: Any) -> Generator[Any, Any, None]:
     """Run a hook of an instance that ends; what it raises is logged, and changes nothing."""
     try:
-        yield from _hook(cell, getattr(cell.actor, name)(*args))
+        yield from cell.finish(getattr(cell.actor, name)(*args))
     except BaseException as error:
         if is_fatal(cell, error):
             raise
@@ -89,7 +71,7 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
         if cell.leads is not None:
             yield from cell.leads.begin()
         yield from chain.started(cell)
-        yield from _hook(cell, cell.actor.on_started())
+        yield from cell.finish(cell.actor.on_started())
     except BaseException as error:
         if is_fatal(cell, error):
             raise
@@ -102,7 +84,7 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
         yield from terminate(cell, reason, "now", cleanup=False)
         cell.cold_state.killed = killed  # so that the spawner gets an ActorStopped
         if isinstance(error, GeneratorExit):
-            raise as_raised(cell, START_OF, error) from error
+            raise as_raised(cell, replies.START_OF, error) from error
         raise
     cell.ready_for_mail()
 
@@ -135,7 +117,7 @@ def terminate(
     cold_state = cell.cold_state
     recovery = cold_state.recovery_made
     cleanup = cleanup and not cold_state.starting and (recovery is None or not recovery.over)
-    close(cell, reason)
+    termination.close(cell, reason)
     if cell.leads is not None:
         yield from cell.leads.end(mode, reason)
     yield from stop_children(cell, mode)
@@ -146,7 +128,7 @@ def terminate(
     host = host_of(cell)
     if host is not None:
         yield from host.leaving()
-    stopped(cell)
+    termination.stopped(cell)
 
 
 def stop_children(cell: Cell, mode: StopManner) -> Generator[Any, Any, None]:
@@ -162,9 +144,9 @@ def stop_children(cell: Cell, mode: StopManner) -> Generator[Any, Any, None]:
     in_turn = is_patient and not system.stops_together and cell.leads is None
     for child in children:
         if mode == "graceful":
-            if child.state == STOPPED or stop_idle(child, path):
+            if child.state == STOPPED or termination.stop_idle(child, path):
                 continue
-            end_back_off(child)
+            termination.end_back_off(child)
         system.world.deliver(child, StopRequest(mode, path), urgent=mode != "graceful")
         if in_turn:
             yield from _end_of(child)
@@ -174,11 +156,11 @@ def stop_children(cell: Cell, mode: StopManner) -> Generator[Any, Any, None]:
 
 def _end_of(child: Cell) -> Generator[Any, Any, None]:
     while child.state != STOPPED:
-        wait = Wait(child, END_OF)
-        when_stopped(child, wait)
+        wait = replies.Wait(child, replies.END_OF)
+        termination.when_stopped(child, wait)
         # A second stop does not make the parent end before the child.
         with suppress(CancelledError):
-            yield from wait_for(wait)
+            yield from replies.wait_for(wait)
 
 
 def restart(
@@ -231,11 +213,13 @@ def _back_off(cell: Cell, delay: float) -> Generator[Any, Any, None]:
     parent = cell.parent
     if recovery.leaving or cell.system.closing or (parent is not None and not parent.is_alive):
         return
-    wait = Wait(None, f"the end of its back-off, {delay:g} s")
-    wait.timer = cell.system.world.call_later(delay, partial(end_back_off, cell), "back-off")
+    wait = replies.Wait(None, f"the end of its back-off, {delay:g} s")
+    wait.timer = cell.system.world.call_later(
+        delay, partial(termination.end_back_off, cell), "back-off"
+    )
     recovery.backoff = wait
     try:
-        yield from wait_for(wait)
+        yield from replies.wait_for(wait)
     except CancelledError:
         if cell.killed is None:
             raise
@@ -254,12 +238,12 @@ def _begin_instance(cell: Cell, error: BaseException) -> Generator[Any, Any, Bas
         cell.replace_actor()
         if cell.leads is not None:
             yield from cell.leads.begin()
-        yield from _hook(cell, cell.actor.on_restart(error))
-        yield from _hook(cell, cell.actor.on_started())
+        yield from cell.finish(cell.actor.on_restart(error))
+        yield from cell.finish(cell.actor.on_started())
     except BaseException as failure:
         if is_fatal(cell, failure):
             raise
-        return as_raised(cell, START_OF, failure)
+        return as_raised(cell, replies.START_OF, failure)
     recovery.over = False
     recovery.failed_starts = 0
     put_back(cell)  # the message for which it has started
@@ -276,7 +260,7 @@ def stop_is_coming(cell: Cell) -> None:
     mailbox.
     """
     cell.cold_state.recovery.leaving = True
-    end_back_off(cell)
+    termination.end_back_off(cell)
 
 
 def crash(cell: Cell) -> list[Any]:
@@ -296,9 +280,9 @@ def crash(cell: Cell) -> list[Any]:
         cell.driver = None
     if cell.leads is not None:
         parked += [driver for _member, driver in cell.leads.cut_off()]
-    end_back_off(cell)  # there is no driver to wake, but this removes the timer
-    close(cell, "crashed")
-    stopped(cell)
+    termination.end_back_off(cell)  # there is no driver to wake, but this removes the timer
+    termination.close(cell, "crashed")
+    termination.stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
     return parked
 
@@ -353,4 +337,4 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Generator[Any, Any, None
             reason = f"failed to start: {quoted(error)}"
             cell.system.dead_letter(about, cell.full_path, reason, UNSTARTED)
         elif not reply.done():
-            handler_failed(reply, as_raised(cell, about, error))
+            replies.handler_failed(reply, as_raised(cell, about, error))

@@ -6,7 +6,7 @@ the children are gone too. Only worlds that can cut the power use it.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from effactor.actors._ref import forget_methods
 from effactor.actors._spawn_options import DEFAULT
@@ -22,13 +22,11 @@ class Bystanders:
     """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
 
     def __init__(self, cell: Cell) -> None:
-        cold_state = cell.cold_state_made
-        self._joiners: list[Any] = []
+        cold_state = cell.cold_state
+        self._joiners, cold_state.joiners = cold_state.joiners, []
         self._notices: dict[Cell, DeathNotice] = {}
-        if cold_state is not None:
-            self._joiners, cold_state.joiners = cold_state.joiners, []
-            if cold_state.watches is not None:
-                self._notices, cold_state.watches.by = cold_state.watches.by, {}
+        if cold_state.watches is not None:
+            self._notices, cold_state.watches.by = cold_state.watches.by, {}
 
     def give(self, cell: Cell) -> None:
         """Let them wait for *cell*."""
@@ -60,10 +58,7 @@ def revive(cell: Cell) -> Cell:
     Its ref means the new cell from now on. That one's `on_started` has yet to run, if it has one.
     """
     configuration = cell.configuration
-    cold_state = cell.cold_state_made
-    factory: Any = type(cell.actor)
-    if cold_state is not None and cold_state.factory is not None:
-        factory = cold_state.factory
+    factory = cell.cold_state.factory or type(cell.actor)
     props = DEFAULT if configuration is None else configuration.props
     ref = cell.ref
     made = cell.system.create(cell.parent, factory, ref.name, props)

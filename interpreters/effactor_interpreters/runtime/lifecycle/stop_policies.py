@@ -11,7 +11,7 @@ from effactor.actors._stopping import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
 from effactor_interpreters.runtime.scheduling.run import acting
-from effactor_interpreters.runtime.scheduling.states import STOPPED
+from effactor_interpreters.runtime.scheduling.states import STOPPED, is_busy
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -35,7 +35,6 @@ class Policy:
 
     def ends_with(self, message: Any) -> bool:
         """Tell whether the actor stops when it has handled this message."""
-        del message
         return False
 
     def handled(self, cell: Cell, message: Any) -> None:
@@ -94,12 +93,8 @@ class _AfterMessage(Policy):
         try:
             last = bool(message == self._last)
         except Exception:  # a comparison is the user's code, and no handler
-            cell.system.log.exception(
-                "%s: cannot compare %s with the message of its stop policy, %s",
-                cell.full_path,
-                quoted(message),
-                quoted(self._last),
-            )
+            text = "%s: cannot compare %s with the message of its stop policy, %s"
+            cell.system.log.exception(text, cell.full_path, quoted(message), quoted(self._last))
             return
         if last:
             stop_by_policy(cell, f"after {quoted(message)}")
@@ -145,7 +140,7 @@ class _AfterIdle(Policy):
         if cell.state == STOPPED or not cell.is_alive:
             return
         with acting(cell):
-            idle = 0.0 if cell.is_busy else cell.clock() - self._since
+            idle = 0.0 if is_busy(cell) else cell.clock() - self._since
             # Clocks count in floats: what is left of a second may be a few ulps.
             if self._seconds - idle > _INSTANT:
                 self._set(self._seconds - idle)

@@ -22,13 +22,7 @@ from effactor.actors._supervision import (
 )
 from effactor.errors import is_one_of
 from effactor_interpreters.fibers.signals import FATAL
-from effactor_interpreters.runtime.lifecycle.instance import (
-    DEFAULT_STRATEGY,
-    host_of,
-    restart,
-    terminate,
-    wait_unstarted,
-)
+from effactor_interpreters.runtime.lifecycle import instance
 from effactor_interpreters.runtime.messages.system_messages import (
     Failure,
     Restart,
@@ -135,7 +129,9 @@ def supervise(cell: Cell, error: BaseException, message: Any) -> Generator[Any, 
             raise
         except BaseException as wrong:  # the strategy is the user's code
             cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
-            yield from terminate(cell, f"its supervisor strategy failed: {quoted(wrong)}", "now")
+            yield from instance.terminate(
+                cell, f"its supervisor strategy failed: {quoted(wrong)}", "now"
+            )
             return
         directive = verdict.directive
         if directive is Directive.RESUME:
@@ -148,12 +144,12 @@ def supervise(cell: Cell, error: BaseException, message: Any) -> Generator[Any, 
                 why = f"stopped with {cell.full_path}, which was {verdict.reason}"
                 request = StopRequest("current", cell.full_path, why)
                 cell.system.world.deliver(sibling, request, urgent=True)
-            yield from terminate(cell, verdict.reason, "now")
+            yield from instance.terminate(cell, verdict.reason, "now")
             return
         for sibling in verdict.siblings:
             if not sibling.starting:  # else it has no instance yet to replace
-                instance = instance_of(sibling)
-                sibling.fail_soon(Restart(error, instance, verdict.delay, verdict.if_it_fails))
+                number = instance_of(sibling)
+                sibling.fail_soon(Restart(error, number, verdict.delay, verdict.if_it_fails))
         failure = yield from _restart(cell, error, message, verdict.delay, verdict.if_it_fails)
         if failure is None:
             return
@@ -173,7 +169,7 @@ def _restart(
     cell: Cell, error: BaseException, message: Any, delay: float, if_it_fails: IfRestartFails
 ) -> Generator[Any, Any, BaseException | None]:
     """Restart an actor; return why that failed, if it is to be supervised."""
-    failure = yield from restart(cell, error, message, delay)
+    failure = yield from instance.restart(cell, error, message, delay)
     if failure is None or not cell.is_alive:
         return None
     # No sender waits for a restart, so no reply contains this error.
@@ -181,9 +177,9 @@ def _restart(
     if if_it_fails == "supervise":
         return failure
     if if_it_fails == "wait":
-        yield from wait_unstarted(cell, failure)
+        yield from instance.wait_unstarted(cell, failure)
     else:
-        yield from terminate(cell, f"failed to restart: {quoted(failure)}", "now")
+        yield from instance.terminate(cell, f"failed to restart: {quoted(failure)}", "now")
     return None
 
 
@@ -195,7 +191,7 @@ def _escalate(cell: Cell, error: BaseException) -> Generator[Any, Any, None]:
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
     else:
         failure = Failure(error, None, instance_of(parent))
-    yield from terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
+    yield from instance.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
     if parent is not None and failure is not None:
         parent.fail_soon(failure)
 
@@ -222,7 +218,7 @@ def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     if strategy.backoff is not None:
         return "supervise"
     # A virtual actor starts again by itself, and a pool that failed cannot handle a message.
-    starts_alone = host_of(cell) is None and not isinstance(cell.actor, PoolFront)
+    starts_alone = instance.host_of(cell) is None and not isinstance(cell.actor, PoolFront)
     return "wait" if strategy.max_restarts is None and starts_alone else "stop"
 
 
@@ -233,10 +229,9 @@ def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
     own = None if parent is None else parent.actor.supervisor_strategy()
     if parent is not None and own is not None:
         a_strategy(f"the result of supervisor_strategy() of {parent.full_path}", own)
-    is_task = isinstance(message, TaskMessage) and hasattr(
-        type(cell.actor), "__effactor_runs_tasks__"
-    )
-    if is_task and (own or cell.system.strategy) == DEFAULT_STRATEGY:
+    is_agent = hasattr(type(cell.actor), "__effactor_runs_tasks__")
+    is_task = is_agent and isinstance(message, TaskMessage)
+    if is_task and (own or cell.system.strategy) == instance.DEFAULT_STRATEGY:
         return _TASKS
     return own or cell.system.strategy_for(cell)
 
@@ -300,4 +295,4 @@ def _is_alone(cell: Cell) -> bool:
 
     Virtual actors can leave the memory at any time, so siblings cannot rely on their state.
     """
-    return host_of(cell) is not None
+    return instance.host_of(cell) is not None

@@ -21,7 +21,7 @@ from effactor.events import Stopped
 from effactor.programs._lifecycle import Unwatch, Watch
 from effactor_interpreters.runtime.mailbox.open_mailbox import take, take_messages
 from effactor_interpreters.runtime.messages.addresses import known_cell
-from effactor_interpreters.runtime.messages.replies import Callback
+from effactor_interpreters.runtime.messages.replies import Callback, settle
 from effactor_interpreters.runtime.messages.system_messages import EndWork, SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.run import actor_of
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Reply
     from effactor_interpreters.runtime.messages.system_messages import StopRequest
 
 
@@ -263,8 +264,8 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
 def end_back_off(cell: Cell) -> None:
     """Let an actor that waits before a restart wait no longer."""
     recovery = None if cell.cold_state_made is None else cell.cold_state_made.recovery_made
-    if recovery is not None and recovery.backoff is not None and not recovery.backoff.done():
-        recovery.backoff.set_result(None)
+    if recovery is not None:
+        settle(recovery.backoff)
 
 
 def _hurry(cell: Cell, request: StopRequest) -> None:
@@ -312,8 +313,7 @@ def stopped(cell: Cell) -> None:
     if cold_state is not None:
         joiners, cold_state.joiners = cold_state.joiners, []
         for joiner in joiners:
-            if not joiner.done():
-                joiner.set_result(None)
+            settle(joiner)
         notify_watchers(cell)
     system = cell.system
     if system.observed:
@@ -322,7 +322,7 @@ def stopped(cell: Cell) -> None:
         system.ending.advance()
 
 
-def when_stopped(cell: Cell, reply: Any) -> None:
+def when_stopped(cell: Cell, reply: Reply) -> None:
     """Settle *reply* when the actor has stopped, or at once if it has."""
     if cell.state == STOPPED:
         cell.system.world.found_closed(cell)
@@ -336,7 +336,7 @@ def when_stopped(cell: Cell, reply: Any) -> None:
 
 
 def call_when_stopped(
-    cell: Cell, function: Callable[[Any], object], done: Callable[[], bool]
+    cell: Cell, function: Callable[[Any], object], done: Callable[[], bool] = lambda: False
 ) -> Callable[[], None]:
     """Call *function* when a living actor has stopped, unless *done* says that it need not be."""
     joiner = Callback(function, done)

@@ -26,7 +26,7 @@ from effactor_interpreters.runtime.messages.envelope import (
     envelope_of,
     opened,
 )
-from effactor_interpreters.runtime.messages.replies import when_settled
+from effactor_interpreters.runtime.messages.replies import settle, when_settled
 from effactor_interpreters.runtime.messages.system_messages import PROBE, StopRequest, SystemMessage
 from effactor_interpreters.runtime.scheduling.states import IDLE, stopped_error
 
@@ -462,9 +462,8 @@ class MessageQueue:
         except Exception:
             # A broker that is out of reach must not end the actor.
             cell = self.cell
-            cell.system.log.exception(
-                ("the mailbox of %s failed; the next attempt follows soon"), cell.full_path
-            )
+            text = "the mailbox of %s failed; the next attempt follows soon"
+            cell.system.log.exception(text, cell.full_path)
             self._resting = True
             cell.system.world.call_later(_REST, self._rested, f"mailbox of {cell.ref.path}")
             return None
@@ -474,9 +473,8 @@ class MessageQueue:
         """Put an item into an envelope if it has none: it came from a broker, say."""
         if type(item) is MessageEnvelope:
             return item
-        if self.is_fifo:
-            return MessageEnvelope(self.cell, item, "tell", None, None, None)
-        return MessageEnvelope(self.cell, item.message, "tell", None, None, None)
+        message = item if self.is_fifo else item.message  # only there do messages wait bare
+        return MessageEnvelope(self.cell, message, "tell", None, None, None)
 
     def _rested(self) -> None:
         self._resting = False
@@ -508,8 +506,7 @@ class MessageQueue:
                     if refused is not None:
                         self._drop(refused)
                     self._wake()
-                if waiting is not None:
-                    waiting.set_result(None)
+                settle(waiting)
             self.blocked.popleft()
         if self._behind is not None:
             self._release()
@@ -538,8 +535,7 @@ class MessageQueue:
             envelope, waiting = entry
             if not _has_given_up(envelope, waiting) and take(envelope):
                 self.blocked.remove(entry)
-                if waiting is not None:
-                    waiting.set_result(None)
+                settle(waiting)
         self._admit()
         return taken
 

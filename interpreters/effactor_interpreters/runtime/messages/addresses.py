@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, final
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.errors import ActorStopped, HandlerFailed
 from effactor_interpreters.fibers.signals import FATAL, OperationFailed
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
@@ -43,8 +42,7 @@ def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
     """
     cell = receiver(system, ref)
     if cell is None:
-        error = system.nobody(ref, message)
-        system.dead_letter(message, error.target, error.reason, NOBODY)
+        system.tell_nobody(ref, message)
         return
     try:
         cell.tell_nowait(message)

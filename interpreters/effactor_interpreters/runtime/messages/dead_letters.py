@@ -16,12 +16,14 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
+from effactor_interpreters.runtime.messages.replies import settle
 
 if TYPE_CHECKING:
     from asyncio import Future
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.messages.replies import Reply
 
 
 NOBODY: Final = "the actor has stopped or never existed"
@@ -102,19 +104,17 @@ def _size_of(message: Any) -> int:
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Refusal:
     """What `receive` returns if the message is not handled after all."""
 
-    __slots__ = ("error",)
-
-    def __init__(self, error: AskFailed) -> None:
-        self.error: AskFailed = error  # for its sender; the words are those of a dead letter
+    error: AskFailed  # for its sender; the words are those of a dead letter
 
 
 def refuse(
     cell: Cell,
     message: Any,
-    reply: Any,
+    reply: Reply | None,
     refusal: Refusal,
     envelope: MessageEnvelope | None = None,
     *,
@@ -141,8 +141,7 @@ def arrived(envelope: MessageEnvelope, under_way: Future[None]) -> None:
     error = CancelledError() if under_way.cancelled() else under_way.exception()
     waiting = envelope.room if envelope.reply is None else envelope.reply
     if error is None:
-        if envelope.room is not None and not envelope.room.done():
-            envelope.room.set_result(None)
+        settle(envelope.room)
     elif waiting is None:
         cell = envelope.cell
         cell.system.dead_letter(envelope.message, cell.full_path, str(error), UNDELIVERED)

@@ -1,14 +1,14 @@
 """Reply objects: through them a sender gets the reply to its ask, or the error.
 
-The runtime needs only four methods of asyncio's Future to settle a reply: `done`,
-`set_result`, `set_exception`, `cancel`. So a future is a reply object too: tasks outside of actors
-wait for one. A handler needs no future and no turn of the loop: its coroutine yields a `Wait` to
-its own cell. A program waits with a `FiberWait`.
+`Reply` has those methods of asyncio's Future that the runtime needs to settle one. So a future is a
+reply object too: tasks outside of actors wait for one. A handler needs no future and no turn of the
+loop: its coroutine yields a `Wait` to its own cell. A program waits with a `FiberWait`.
 """
 
 from __future__ import annotations
 
 from asyncio import CancelledError
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final
 
 from typing_extensions import override
@@ -35,6 +35,20 @@ START_OF: Final = Phase("its start")
 END_OF: Final = Phase("its end")
 TAKING: Final = Phase("the request for the next item")
 ROOM_OF: Final = Phase("room in its mailbox")
+
+
+class Reply(Protocol):
+    """Where the reply of an ask goes: a future, a `Wait`, a `FiberWait`, a stream, and so on."""
+
+    def done(self) -> bool:
+        """Tell whether it is settled, or the sender has stopped waiting."""
+        ...
+
+    def set_result(self, value: Any, /) -> object:
+        """Settle with a reply."""
+
+    def set_exception(self, error: BaseException, /) -> object:
+        """Settle with the reason why there is no reply."""
 
 
 class Link(Protocol):
@@ -128,7 +142,6 @@ class ProgramWait(Wait):
     @override
     def cancel(self, msg: Any = None) -> bool:
         """Interrupt the program; the wait ends when its finalisers have run."""
-        del msg
         if self.finished:
             return False
         self.fiber.interrupt()
@@ -214,7 +227,6 @@ class FiberWait:
 
     def cancel(self, msg: Any = None) -> bool:
         """Withdraw."""
-        del msg
         return self.fiber is not None and self.withdraw()
 
     def withdraw(self) -> bool:
@@ -263,23 +275,27 @@ def subject(about: Any) -> str:
     return about if isinstance(about, Phase) else type(about).__name__
 
 
-def redirect(reply: Any, target: Cell) -> None:
+def redirect(reply: Reply, target: Cell) -> None:
     """Let a sender wait for another actor than the one it asked, which has taken its place."""
     if isinstance(reply, Wait | FiberWait):
         reply.target, reply.end = target, None
-    else:
-        moved = getattr(reply, "redirect", None)
-        if moved is not None:
-            moved(target)
+    elif (moved := getattr(reply, "redirect", None)) is not None:
+        moved(target)
 
 
-def time_limit_of(reply: Any) -> float | None:
+def time_limit_of(reply: Reply | None) -> float | None:
     """Return the deadline of the waiter for *reply*, on the loop's clock."""
     limit: float | None = getattr(reply, "time_limit", None)
     return limit
 
 
-def handler_failed(reply: Any, error: BaseException) -> None:
+def settle(reply: Reply | None, value: Any = None) -> None:
+    """Settle *reply* with a value, if somebody still waits for it."""
+    if reply is not None and not reply.done():
+        reply.set_result(value)
+
+
+def handler_failed(reply: Reply, error: BaseException) -> None:
     """Settle *reply* with what a handler raised."""
     tell = getattr(reply, "handler_failed", None)
     if tell is not None:
@@ -288,7 +304,7 @@ def handler_failed(reply: Any, error: BaseException) -> None:
         reply.set_exception(error)
 
 
-def handler_ended(cell: Cell, message: Any, reply: Any, why: str) -> None:
+def handler_ended(cell: Cell, message: Any, reply: Reply | None, why: str) -> None:
     """Settle *reply*, if somebody waits for it: the handler of its message was ended."""
     if reply is not None and not reply.done():
         reply.set_exception(ActorStopped(cell.full_path, message, why, delivered=True))
@@ -303,32 +319,23 @@ def _ignore(_error: BaseException) -> None:
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Callback:
     """Calls a function when it is settled: a reply for which no sender waits."""
 
-    __slots__ = ("done", "set_exception", "set_result")
-
-    def __init__(
-        self,
-        function: Callable[[Any], object],
-        done: Callable[[], bool] = _never,
-        failed: Callable[[BaseException], object] = _ignore,
-    ) -> None:
-        self.set_result: Callable[[Any], object] = function
-        self.done: Callable[[], bool] = done  # whether it is of no interest any more
-        self.set_exception: Callable[[BaseException], object] = failed
+    set_result: Callable[[Any], object]
+    done: Callable[[], bool] = _never  # whether it is of no interest any more
+    set_exception: Callable[[BaseException], object] = _ignore
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class EndCallback:
     """Calls a function of a library that has taken an actor for a task, when the actor ends."""
 
-    __slots__ = ("_cell", "_context", "function")
-
-    def __init__(self, cell: Cell, function: Callable[[Any], object], context: Any) -> None:
-        self.function: Callable[[Any], object] = function
-        self._cell = cell
-        self._context = context
+    cell: Cell
+    function: Callable[[Any], object]
+    context: Any
 
     def done(self) -> bool:
         """Tell whether it is of no interest any more."""
@@ -336,7 +343,7 @@ class EndCallback:
 
     def set_result(self, _result: object) -> None:
         """Call the function in the loop's next turn, as a task does."""
-        self._cell.system.loop.call_soon(self.function, self._cell, context=self._context)
+        self.cell.system.loop.call_soon(self.function, self.cell, context=self.context)
 
 
 class _Links:

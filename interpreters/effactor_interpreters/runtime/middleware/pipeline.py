@@ -19,7 +19,7 @@ from effactor.events import Delivered, HandlerRaised, Replied
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
-from effactor_interpreters.runtime.messages.replies import Wait, wait_for
+from effactor_interpreters.runtime.messages.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import STASHED
 
@@ -170,13 +170,6 @@ def outlive(envelope: MessageEnvelope) -> Generator[Any, Any, None]:
     """
     wait = envelope.further = Wait(None, "the handler that its middleware did not await")
     yield from wait_for(wait)
-
-
-def ended(envelope: MessageEnvelope) -> None:
-    """Learn that a call of the rest has ended."""
-    further, envelope.further = envelope.further, None
-    if type(further) is Wait and not further.done():
-        further.set_result(None)
 
 
 # Handlers return values of any type, and pyright cannot follow what a coroutine of the driver's
@@ -363,10 +356,9 @@ async def call_from_middleware(cell: Cell, envelope: MessageEnvelope, message: A
             answer = await _finish(cell, envelope, message, answer)
         return answer
     finally:
-        if envelope.further is RUNNING:
-            envelope.further = None
-        else:
-            ended(envelope)
+        further, envelope.further = envelope.further, None
+        if further is not RUNNING and type(further) is Wait:  # of `outlive`
+            settle(further)
 
 
 def _too_late(cell: Cell) -> Generator[Any, Any, None]:

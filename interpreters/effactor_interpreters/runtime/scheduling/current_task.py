@@ -22,13 +22,14 @@ import sys
 import types
 from collections import deque
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ParamSpec
 
 from typing_extensions import TypeVar
 
 from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Generator
     from contextvars import Context
 
     from effactor.actors._ref import ActorRef
@@ -40,10 +41,6 @@ if TYPE_CHECKING:
 C = TypeVar("C")
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
-
-    from typing_extensions import ParamSpec
-
     Y_co = TypeVar("Y_co", covariant=True)
     R_co = TypeVar("R_co", covariant=True)
     P = ParamSpec("P")

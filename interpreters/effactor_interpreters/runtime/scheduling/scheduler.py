@@ -275,10 +275,7 @@ class Scheduler:
 
     def sender(self) -> Any:
         """Return who sends what is sent now: a cell, a run, a task, or None."""
-        cell = self.current_cell()
-        if cell is not None:
-            return cell
-        return self.running or current_tasks.get(self.loop)
+        return self.current_cell() or self.running or current_tasks.get(self.loop)
 
 
 BUDGET: Final = 16

@@ -86,6 +86,12 @@ def asked_to_stop(by: str) -> str:
     return f"asked to stop by {by}" if by else "asked to stop"
 
 
+def is_busy(cell: Cell) -> bool:
+    """Tell whether a cell handles a message, or has some to handle."""
+    router = cell.leads
+    return cell.state not in {IDLE, STOPPED} or bool(cell.mailbox or (router and router.busy))
+
+
 def why_stopped(cell: Cell) -> str:
     """Say when and why the actor stopped."""
     mailbox = cell.mailbox

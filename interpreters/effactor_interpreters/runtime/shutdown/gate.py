@@ -25,10 +25,10 @@ from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, opened
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
-from effactor_interpreters.runtime.messages.replies import ProgramWait
+from effactor_interpreters.runtime.messages.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.messages.system_messages import PROBE, Continue, SystemMessage
 from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, is_busy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -127,11 +127,8 @@ class Gate:
                 each.variables.run(_INSIDE.set, self._system)
 
 
-_AT_REST: Final = frozenset({IDLE, STOPPED})
-
-
 class Rest:
-    """Checks until the system is at rest. It is also the reply object of its probes."""
+    """Checks until the system is at rest."""
 
     def __init__(self, system: System, callback: Callable[[], None]) -> None:
         self._system = system
@@ -146,43 +143,26 @@ class Rest:
         busy = _busy(self._known) or _busy(cells.values())
         self._known.update(dict.fromkeys(busy))
         self._left = len(busy)
+        back = Callback(self._one_is_back, set_exception=self._one_is_back)
         for cell in busy:
             router = cell.leads
             if router is not None and router.busy:
-                router.when_quiet(self)
+                router.when_quiet(back)
             elif cell.closed:
-                when_stopped(cell, self)
+                when_stopped(cell, back)
             else:
-                cell.accept(Question((PROBE, self)))
+                cell.accept(Question((PROBE, back)))
         if not busy:
             self._callback()
 
-    def done(self) -> bool:
-        """Tell whether it is settled: never, it waits for many."""
-        return False
-
-    def set_result(self, _value: object) -> None:
-        """Learn that one actor has met its probe, or has stopped."""
+    def _one_is_back(self, _outcome: object) -> None:
+        """Learn that one actor has met its probe, has refused it, or has stopped."""
         self._left -= 1
         if not self._left:
             # Soon: the turn that met the probe is not over yet. And not sooner than the turn after
             # it, or an actor whose turns are tasks would meet nothing but probes.
             loop = self._system.loop
             loop.call_soon(loop.call_soon, self._look)
-
-    def set_exception(self, _error: BaseException) -> None:
-        """Learn that one actor refuses its probe, because it stops."""
-        self.set_result(None)
-
-
-def is_busy(cell: Cell) -> bool:
-    """Tell whether a cell handles a message, or has some to handle."""
-    router = cell.leads
-    return (
-        cell.state not in _AT_REST
-        or bool(cell.mailbox)
-        or (router is not None and bool(router.busy))
-    )
 
 
 def _busy(cells: Iterable[Cell]) -> list[Cell]:

@@ -26,8 +26,8 @@ from effactor_interpreters.runtime.lifecycle.termination import end_back_off, st
 from effactor_interpreters.runtime.messages.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.messages.system_messages import EndWork, StopRequest
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.shutdown.gate import Gate, is_busy
+from effactor_interpreters.runtime.scheduling.states import STOPPED, is_busy
+from effactor_interpreters.runtime.shutdown.gate import Gate
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -310,16 +310,11 @@ class Shutdown:
 
     def _give_up(self) -> None:
         system = self._system
+        text = "%s does not %s within the time limit; the shutdown continues without it"
         for run in system.runs:
-            system.log.error(
-                ("%s does not end within the time limit; the shutdown continues without it"),
-                run.full_path,
-            )
+            system.log.error(text, run.full_path, "end")
         for cell in list(system.cells.values()):
-            system.log.error(
-                ("%s does not stop within the time limit; the shutdown continues without it"),
-                cell.full_path,
-            )
+            system.log.error(text, cell.full_path, "stop")
             leave_behind(cell)
         self._over()
 

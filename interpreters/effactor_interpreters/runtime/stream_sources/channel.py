@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import count
+from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.errors import ChannelClosed, ChannelFull
 from effactor.streams._stream import unacknowledged
@@ -110,8 +110,7 @@ class Channel(Pulled[A]):
 
     def fail(self, error: BaseException) -> None:
         """Close the channel with an error, which the consumer receives after the waiting items."""
-        if not isinstance(error, BaseException):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"fail: error must be an exception, got {quoted(error)}")
+        check_type("fail", "error", error, BaseException, "an exception")
         if not self._is_closed:
             self._error = error
             self.close()

@@ -11,6 +11,7 @@ from typing_extensions import override
 from effactor.programs._do import Do, program
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, no_event
+from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
 
 if TYPE_CHECKING:
@@ -98,8 +99,8 @@ class _Pump:
             work = system.public.run_free(self._serve().ensure(self.run.close))
             task = self.task = system.loop.create_task(work, name="async for")
             task.add_done_callback(self._ended)
-        elif self._wanted is not None and not self._wanted.done():  # else it is being left
-            self._wanted.set_result(None)
+        else:
+            settle(self._wanted)  # unless it is being left
         found: Iterator[Any] | None = await given
         return found
 
@@ -112,8 +113,7 @@ class _Pump:
         """Give items to the loop, and wait until it wants more."""
         wanted: Future[None] = self.system.loop.create_future()
         self._wanted = wanted
-        if self._given is not None and not self._given.done():
-            self._given.set_result(items)
+        settle(self._given, items)
         return wanted
 
     def _ended(self, task: Task[None]) -> None:

@@ -13,6 +13,7 @@ from effactor.streams._sources import Open, Wait
 from effactor.streams._stream import AT_ONCE, unacknowledged
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
+from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.stream_sources.channel import Channel
 
@@ -42,7 +43,7 @@ class Iteration:
                 self._has_begun = True
                 return found
             future = self._loop.create_future()
-            self._loop.call_soon(_settle, future, found)
+            self._loop.call_soon(settle, future, found)
             return future
         return None
 
@@ -52,11 +53,6 @@ class Iteration:
     def taken(self) -> Callable[[], object]:
         """Return what does nothing: its items need no acknowledgement."""
         return unacknowledged()
-
-
-def _settle(future: Future[Any], result: Any) -> None:
-    if not future.done():
-        future.set_result(result)
 
 
 @final
@@ -94,8 +90,8 @@ class Reader:
             name, context = "source of a stream", self._context
             task = self._task = self._loop.create_task(self._iterate(), name=name, context=context)
             task.add_done_callback(self._ended)
-        elif self._room is not None and not self._room.done():
-            self._room.set_result(None)
+        else:
+            settle(self._room)
         return self._asked
 
     async def _iterate(self) -> None:
@@ -112,7 +108,7 @@ class Reader:
                     self._read.append(item)
                 else:
                     asked, self._asked = self._asked, None
-                    _settle(asked, self._given([item]))
+                    settle(asked, self._given([item]))
                 while not (self._asked or self._begun) and len(self._read) >= self._ahead:
                     await self._has_room()
         finally:

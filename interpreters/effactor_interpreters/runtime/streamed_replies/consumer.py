@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from asyncio import CancelledError, Future
+from dataclasses import dataclass
 from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
@@ -109,19 +110,15 @@ class Pulled(Iterated[T]):
                 return item
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Loop(Generic[T]):
     """One `async for`. Only the loop itself refers to it, so `break` is its end.
 
     The items cannot tell by their own end: they may be kept in a variable.
     """
 
-    __slots__ = ("_ended", "_next")
-
-    def __init__(
-        self, next_: Callable[[], Coroutine[Any, Any, T]], ended: Callable[[], None]
-    ) -> None:
-        self._next = next_
-        self._ended = ended
+    _next: Callable[[], Coroutine[Any, Any, T]]
+    _ended: Callable[[], None]
 
     def __aiter__(self) -> Self:
         """Return the loop."""

@@ -241,7 +241,6 @@ class Stream:
 
     def cancel(self, msg: Any = None) -> bool:
         """Leave the stream."""
-        del msg
         return self.close()
 
     def _settle(self, error: BaseException | None) -> None:

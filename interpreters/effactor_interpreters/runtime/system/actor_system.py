@@ -89,6 +89,9 @@ class ActorSystem:
         world: The world in which the system runs; None means the running event loop.
     """
 
+    # So that `system.ask_timeout = 1` raises an error, instead of having no effect.
+    __slots__ = ("__weakref__", "_system")
+
     def __init__(
         self,
         name: str | None = None,
@@ -103,18 +106,8 @@ class ActorSystem:
         world: World | None = None,
     ) -> None:
         """Create a system. It starts with its first actor or program."""
-        self._system = System(
-            self,
-            name,
-            world,
-            strategy,
-            ask_timeout,
-            dispatchers,
-            slow,
-            dead_letters,
-            dead_letter_bytes,
-            broker,
-        )
+        settings = strategy, ask_timeout, dispatchers, slow, dead_letters, dead_letter_bytes, broker
+        self._system = System(self, name, world, *settings)
 
     @override
     def __repr__(self) -> str:
@@ -248,9 +241,8 @@ class ActorSystem:
             ActorStopped: If the system is shutting down.
         """
         self._system.bind()
-        return await self._system.target("ask", target).ask(
-            message, timeout=timeout, options=options
-        )
+        found = self._system.target("ask", target)
+        return await found.ask(message, timeout=timeout, options=options)
 
     @overload
     async def tell(

@@ -25,25 +25,15 @@ from effactor_interpreters.runtime.asking.ask import Asker, awaiting, enter_in_e
 from effactor_interpreters.runtime.asking.inline import enter
 from effactor_interpreters.runtime.context import ephemeral_ask, ephemeral_inline, timers
 from effactor_interpreters.runtime.context.context import BECOMING
-from effactor_interpreters.runtime.context.timers import SCHEDULING
 from effactor_interpreters.runtime.dispatch import driver
-from effactor_interpreters.runtime.dispatch import driver as single_step
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
 from effactor_interpreters.runtime.lifecycle import instance, supervision, termination
-from effactor_interpreters.runtime.lifecycle.termination import WATCHING, when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import STASHING
+from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages import system_messages as messages
 from effactor_interpreters.runtime.messages.addresses import receiver
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import as_failure
-from effactor_interpreters.runtime.messages.replies import (
-    START_OF,
-    Callback,
-    LifecycleWait,
-    new_reply,
-)
-from effactor_interpreters.runtime.messages.system_messages import START, unwanted
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.streamed_replies.operations import STREAMING
 from effactor_interpreters.runtime.system import snapshots
@@ -106,8 +96,7 @@ def _tell(operation: ops.Tell, fiber: Fiber) -> Any:
     system, message = fiber.owner.system, operation.message
     cell = receiver(system, operation.ref)
     if cell is None:
-        error = system.nobody(operation.ref, message)
-        system.dead_letter(message, error.target, error.reason, NOBODY)
+        system.tell_nobody(operation.ref, message)
     elif cell.send(message, operation.options, fiber) is not None:
         return SUSPENDED
     return None
@@ -151,8 +140,8 @@ def _spawn(operation: ops.Spawn[Any], fiber: Fiber) -> Any:
         fiber.spawn_scope.finalizers.append(ops.Stop(cell.ref, "graceful").then(ops.Join(cell.ref)))
     if not cell.starting:
         return cell.ref
-    wait = new_reply(cell, START_OF, fiber, _SpawnWait)
-    system.world.deliver(cell, Question((START, wait)))
+    wait = replies.new_reply(cell, replies.START_OF, fiber, _SpawnWait)
+    system.world.deliver(cell, Question((messages.START, wait)))
     return SUSPENDED
 
 
@@ -203,7 +192,7 @@ def _call(operation: ops.Call[Any], fiber: Fiber) -> Any:
     return await_in_task(fiber, answer, operation)
 
 
-class _SpawnWait(LifecycleWait):
+class _SpawnWait(replies.LifecycleWait):
     """Waits for the `on_started` of a new actor; if interrupted, for the actor's end."""
 
     __slots__ = ("_leaving",)
@@ -215,7 +204,6 @@ class _SpawnWait(LifecycleWait):
     @override
     def set_result(self, value: Any) -> None:
         """Resume the fiber with the ref."""
-        del value
         super().set_result(self.target.ref)
 
     @override
@@ -228,19 +216,20 @@ class _SpawnWait(LifecycleWait):
         self._take()
         self._leaving = True
         # When the actor has stopped, the interrupt goes on.
-        when_stopped(
+        termination.when_stopped(
             target,
-            Callback(lambda _: fiber.resume_as(Interrupted()), lambda: fiber.pending is not self),
+            replies.Callback(
+                lambda _: fiber.resume_as(Interrupted()), lambda: fiber.pending is not self
+            ),
         )
-        target.system.world.deliver(target, unwanted(), urgent=True)
+        target.system.world.deliver(target, messages.unwanted(), urgent=True)
         return False
 
 
 OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **ENGINE,
-    AtOnce: cast(
-        "Any", ephemeral_inline.ask_at_once
-    ),  # no operation: the engine calls it otherwise
+    # No operation: fibers call it with other arguments.
+    AtOnce: cast("Any", ephemeral_inline.ask_at_once),
     ops.Ask: _ask,
     ops.AskEphemeral: ephemeral_inline.ask,
     ops.Tell: _tell,
@@ -260,12 +249,12 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     ephemeral_ask.StartChild: ephemeral_ask.start_child,
     **BECOMING,
     **STASHING,
-    **WATCHING,
-    **SCHEDULING,
+    **termination.WATCHING,
+    **timers.SCHEDULING,
     **STREAMING,
     **TOPICS,
 }
-"""What each operation does in an actor system: the engine's table, the same for all systems."""
+"""What each operation does in an actor system; the same for all systems."""
 
 
 def _nothing(_cell: Cell, _probe: object) -> Generator[Any, Any, None]:
@@ -283,7 +272,7 @@ REACTIONS: Final[dict[type[Any], Callable[[Cell, Any], Generator[Any, Any, Any]]
     messages.Probe: _nothing,
     termination.DeathNotice: termination.tell_watcher,
     timers.Tick: timers.take_tick,
-    single_step.Raised: single_step.raise_again,
+    driver.Raised: driver.raise_again,
     snapshots.Errand: lambda cell, errand: errand.do(cell),
 }
 """By class: a function of the cell and the message, whose result is the reply."""

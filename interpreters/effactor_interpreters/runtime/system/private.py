@@ -24,6 +24,10 @@ if TYPE_CHECKING:
 
 M = TypeVar("M")
 
+_CANNOT_RESTART = (
+    "%s stops because it raised %s; an actor that was started with start() cannot restart"
+)
+
 
 class PrivateSystem(System):
     """The system of one actor, its descendants and what they start; it ends with the actor.
@@ -87,14 +91,7 @@ class PrivateSystem(System):
 
     def _stop(self, error: BaseException) -> Directive:
         if self._root is not None:
-            self.log.error(
-                (
-                    "%s stops because it raised %s; an actor that was started with start() cannot "
-                    "restart"
-                ),
-                self._root.full_path,
-                quoted(error),
-            )
+            self.log.error(_CANNOT_RESTART, self._root.full_path, quoted(error))
         return Directive.STOP
 
     @override

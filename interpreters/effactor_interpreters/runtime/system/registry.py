@@ -154,10 +154,8 @@ class Registry(Scheduler):
         return cell.ref
 
     def simple_root(self, kind: Any, name: Any) -> ActorRef[Any] | None:
-        """Start an actor of a class that has no hooks or settings; return None for any other.
-
-        It does what `spawn_child` and `create` do, without the cases that cannot occur here.
-        """
+        """Start an actor of a class that has no hooks or settings; return None for any other."""
+        # Shortcut of `spawn_child` and `create`, without the cases that cannot occur here.
         behavior = getattr(kind, "__effactor_behavior__", None)
         if (
             behavior is None
@@ -325,7 +323,6 @@ class Registry(Scheduler):
 
     def strategy_for(self, cell: Cell) -> SupervisorStrategy:
         """Return how a cell is supervised whose parent has no strategy, or which has none."""
-        del cell
         return self.strategy
 
     def number(self, name: str) -> str:
@@ -410,7 +407,7 @@ class Registry(Scheduler):
         wanted = self.relative(path)
         return tuple(difflib.get_close_matches(wanted, list(self.cells), n=3, cutoff=0.5))
 
-    def target(self, where: str, target: ActorRef[Any] | str) -> Binding:
+    def target(self, where: str, target: ActorRef[Any] | str) -> Binding | MissingActor:
         """Find what a path, or a ref of any origin, names, for an ask or tell from outside.
 
         Returns:
@@ -443,9 +440,18 @@ class Registry(Scheduler):
             return ActorStopped(path, message, f"{reason}; run the program in that system")
         if ref.path in self.cells:
             return ActorStopped(path, message, "is a new actor: the actor of this ref has stopped")
-        nearest = self.nearest(ref.path)
+        return self.missing(ref.path, message)
+
+    def missing(self, path: str, message: Any) -> ActorStopped:
+        """Make the error of an ask to a path without an actor."""
+        nearest = self.nearest(path)
         hint = f" (did you mean {' or '.join(nearest)}?)" if nearest else ""
-        return ActorStopped(path, message, f"does not exist{hint}")
+        return ActorStopped(f"/{self.name}{path}", message, f"does not exist{hint}")
+
+    def tell_nobody(self, ref: ActorRef[Any], message: Any) -> None:
+        """Make a dead letter of a message to a ref that names no living actor."""
+        error = self.nobody(ref, message)
+        self.dead_letter(message, error.target, error.reason, NOBODY)
 
     def dead_letter(
         self, message: Any, target: str, reason: str, lost: str = "", *, is_kept: bool = True

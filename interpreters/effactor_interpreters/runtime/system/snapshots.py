@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from copy import deepcopy
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -53,13 +54,11 @@ class Errand(SystemMessage):
         return self._name
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class _NotSaved:
     """What `save_state` of an actor raised."""
 
-    __slots__ = ("error",)
-
-    def __init__(self, error: Exception) -> None:
-        self.error = error
+    error: Exception
 
 
 def _save_one(cell: Cell) -> Generator[Any, Any, Any]:
@@ -199,13 +198,10 @@ async def _load(system: System, targets: list[tuple[Cell, Any]]) -> None:
         _give(cell, request, reply)
         try:
             await reply
-        except ActorStopped as error:
-            if error.target == cell.full_path or error.message is _BEHIND:
-                raise
-            raise HandlerFailed(cell.full_path, request, error) from error
-        except HandlerFailed as error:
-            if error.message is request:
-                raise
-            raise HandlerFailed(cell.full_path, request, error) from error
         except Exception as error:
+            is_own = isinstance(error, HandlerFailed) and error.message is request
+            if isinstance(error, ActorStopped):
+                is_own = error.target == cell.full_path or error.message is _BEHIND
+            if is_own:  # about this request, and not about an ask of the hook
+                raise
             raise HandlerFailed(cell.full_path, request, error) from error

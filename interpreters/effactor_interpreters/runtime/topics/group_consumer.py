@@ -12,6 +12,7 @@ from effactor.actors._envelope import SendOptions
 from effactor.errors import MailboxFull, MessageDropped, Unhandled
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
+from effactor_interpreters.runtime.messages.replies import settle
 
 if TYPE_CHECKING:
     from effactor.topics._broker import Batch, Broker
@@ -62,7 +63,7 @@ class GroupConsumer:
         for task in self._tasks:
             task.add_done_callback(self._task_has_ended)
         self._forget = call_when_stopped(
-            cell, lambda _: subscriptions.unsubscribe(subscription, cell), lambda: False
+            cell, lambda _: subscriptions.unsubscribe(subscription, cell)
         )
 
     def leave(self) -> None:
@@ -70,8 +71,8 @@ class GroupConsumer:
         self._is_over = True
         self._forget()
         self._wake()
-        if not self._cell.is_alive and not self._stopped.done():
-            self._stopped.set_result(None)
+        if not self._cell.is_alive:
+            settle(self._stopped)
 
     def _task_has_ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.remove(task)
@@ -82,8 +83,7 @@ class GroupConsumer:
     def _wake(self) -> None:
         idle, self._idle = self._idle, []
         for future in idle:
-            if not future.done():
-                future.set_result(None)
+            settle(future)
 
     async def _consume(self) -> None:
         """Handle messages until it leaves, also if the broker fails for a while."""

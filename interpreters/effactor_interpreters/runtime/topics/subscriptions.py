@@ -19,14 +19,8 @@ from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
+from effactor_interpreters.runtime.messages import dead_letters
 from effactor_interpreters.runtime.messages.addresses import receiver
-from effactor_interpreters.runtime.messages.dead_letters import (
-    CLOSED,
-    FAILED,
-    LATE,
-    SLOW,
-    UNDECODABLE,
-)
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
 
@@ -40,6 +34,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.system.system import System
 
+    _TakeBack = Callable[[], None]
 
 MOST_WAITING: Final = 10_000
 """How many messages may wait for a subscriber. What is published then is a dead letter for it: no
@@ -78,9 +73,7 @@ class Subscriptions:
         self.system: Final = system
         self.loops: dict[Loop, None] = {}  # over messages, outside of actors
         # Those without a group, each with what takes it back.
-        self._plain: dict[
-            tuple[Subscription[Any], Cell | Subscriber], tuple[Callable[[], None], ...]
-        ] = {}
+        self._plain: dict[tuple[Subscription[Any], Cell | Subscriber], list[_TakeBack]] = {}
         self._subscribers: set[Any] | None = None  # of these; None until it is needed
         # What `route` has returned, by topic; for senders that have subscribed, by both.
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
@@ -161,7 +154,7 @@ class Subscriptions:
         if type(message) is Encoded:
             with suppress(Undecodable):
                 message = decode(self._topic(topic), message)
-        self.system.dead_letter(message, topic, reason, SLOW)
+        self.system.dead_letter(message, topic, reason, dead_letters.SLOW)
 
     def _topic(self, name: str) -> Topic[Any] | None:
         """Find a topic of this name that somebody has subscribed to."""
@@ -180,7 +173,7 @@ class Subscriptions:
         self, subscription: Subscription[Any], message: Any, where: str, reason: str
     ) -> None:
         if subscription.undecodable != "skip":
-            self.system.dead_letter(message, where, reason, UNDECODABLE)
+            self.system.dead_letter(message, where, reason, dead_letters.UNDECODABLE)
 
     def decoded(
         self, subscription: Subscription[Any], batch: Batch, number: int
@@ -212,7 +205,7 @@ class Subscriptions:
             f"{batch.tries} members of {subscription.group} received {name}, and none of them "
             "handled it"
         )
-        self.system.dead_letter(message, name, reason, FAILED)
+        self.system.dead_letter(message, name, reason, dead_letters.FAILED)
         return True
 
     # ------------------------------------------------------------ subscribing
@@ -237,14 +230,9 @@ class Subscriptions:
             cell = cast("Cell", subscriber)
             self._consumers[subscription, cell] = consumer(self, subscription, cell)
             return
-        ends: tuple[Callable[[], None], ...] = (
-            self.broker.listen(topic.name if isinstance(topic, Topic) else ""),
-        )
+        ends = [self.broker.listen(topic.name if isinstance(topic, Topic) else "")]
         if isinstance(subscriber, Cell):  # a loop ends its subscription itself
-            stopped = call_when_stopped(
-                subscriber, lambda _: self.unsubscribe(subscription, subscriber), lambda: False
-            )
-            ends = *ends, stopped
+            ends.append(call_when_stopped(subscriber, lambda _: self.unsubscribe(*place)))
         self._plain[place] = ends
         self._changed()
 
@@ -308,7 +296,7 @@ class Subscriptions:
             detach()
         for topic, message in () if self._own is None else self._own.unacknowledged():
             reason = "the system was shut down before its consumer groups had handled the message"
-            self.system.dead_letter(message, topic, reason, CLOSED)
+            self.system.dead_letter(message, topic, reason, dead_letters.CLOSED)
 
 
 def decode(topic: Topic[Any] | None, encoded: Encoded) -> Any:
@@ -339,7 +327,7 @@ def tell(cell: Cell, name: str, message: Any, key: Key | None) -> None:
 def lose(cell: Cell, name: str, message: Any, why: str) -> None:
     """Make a dead letter of a message for which a subscriber has no room."""
     reason = f"{why}, and the topic {name} does not wait for its subscribers"
-    cell.system.dead_letter(message, cell.full_path, reason, SLOW)
+    cell.system.dead_letter(message, cell.full_path, reason, dead_letters.SLOW)
 
 
 def _publish(operation: Publish, fiber: Fiber) -> Any:
@@ -382,7 +370,7 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
 def _late(operation: Late, fiber: Fiber) -> None:
     """Make a dead letter of an item that came too late for a join."""
     system = fiber.owner.system
-    system.dead_letter(operation.item, "join", operation.describe(), LATE)
+    system.dead_letter(operation.item, "join", operation.describe(), dead_letters.LATE)
 
 
 TOPICS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {

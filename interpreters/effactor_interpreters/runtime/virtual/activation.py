@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from contextvars import copy_context
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
@@ -56,40 +56,22 @@ _TOLD: Final = Callback(lambda _: None)
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Activation:
     """One virtual actor in memory; `running` starts it."""
 
-    __slots__ = (
-        "_activations",
-        "_failure",
-        "_first",
-        "_in_vain",
-        "_left",
-        "_look",
-        "_lost",
-        "_pending",
-        "cell",
-        "how",
-        "kind",
-        "name",
-    )
-
-    cell: ConfiguredCell
-
-    def __init__(
-        self, activations: Activations, name: VirtualId, kind: Callable[[], Actor[Any]], how: Props
-    ) -> None:
-        self.name: VirtualId = name  # its class and id
-        self.kind: Callable[[], Actor[Any]] = kind  # its class, or what makes it
-        self.how: Props = how  # how its next incarnation is run
-        self._activations = activations
-        self._pending: list[MessageEnvelope] = []
-        self._first: Any = None
-        self._in_vain: int = 0
-        self._failure: BaseException | None = None
-        self._lost: int = 0
-        self._left: bool = False
-        self._look: Timer | None = None  # until the next `_serve_all`
+    _activations: Activations
+    name: VirtualId  # its class and id
+    kind: Callable[[], Actor[Any]]  # its class, or what makes it
+    how: Props  # how its next incarnation is run
+    cell: ConfiguredCell = field(init=False)  # the latest incarnation
+    _pending: list[MessageEnvelope] = field(default_factory=list[MessageEnvelope])  # for the next
+    _first: Any = None  # the first message that waited for this incarnation
+    _in_vain: int = 0  # incarnations in a row that have not handled it
+    _failure: BaseException | None = None  # why it did not start
+    _lost: int = 0  # messages of `tell` that were lost because of that
+    _left: bool = False  # whether it has stopped in order
+    _look: Timer | None = None  # until the next `_serve_all`
 
     # ------------------------------------------------------------ incarnations
 
@@ -279,12 +261,8 @@ class Activation:
         error, self._failure = self._failure, None
         lost, self._lost = self._lost, 0
         if lost:
-            self.cell.system.log.error(
-                "%s failed to start; unhandled messages: %d",
-                self.cell.full_path,
-                lost,
-                exc_info=error,
-            )
+            text = "%s failed to start; unhandled messages: %d"
+            self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
 
 
 def forward(cell: Any, envelope: MessageEnvelope) -> None:

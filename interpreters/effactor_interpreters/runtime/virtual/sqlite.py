@@ -139,9 +139,8 @@ class SQLiteRegistryStore(RegistryStore):
         try:
             _patiently(self._close, _LAST_PATIENCE)
         except sqlite3.Error:
-            _log.exception(
-                ("%r was closed, and its last %d changes were not saved"), self, len(self._late)
-            )
+            text = "%r was closed, and its last %d changes were not saved"
+            _log.exception(text, self, len(self._late))
             self._late.clear()
             self._close()
 

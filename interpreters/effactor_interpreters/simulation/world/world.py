@@ -32,8 +32,8 @@ from effactor_interpreters.runtime.messages.system_messages import (
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.run import Run
 from effactor_interpreters.runtime.scheduling.scheduler import elsewhere
-from effactor_interpreters.runtime.scheduling.states import IDLE
-from effactor_interpreters.runtime.shutdown.gate import abandon, is_busy
+from effactor_interpreters.runtime.scheduling.states import IDLE, is_busy
+from effactor_interpreters.runtime.shutdown.gate import abandon
 from effactor_interpreters.runtime.system.registry import Names
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
