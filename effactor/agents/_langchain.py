@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.agents._chat_completions import INCOMPLETE
 from effactor.errors import ModelFailed
-from effactor.traces._record import shown
+from effactor.programs._names import shown
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence

@@ -9,17 +9,19 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, final
 
 from typing_extensions import TypeVar, override
 
+import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle, WaitQueue
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import Operation
-from effactor.programs._program import A_co, E_co, Program
+from effactor.programs._typevars import A, A_co, E_co
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from effactor.programs._program import Program
+
 W = TypeVar("W")
-A = TypeVar("A")
 E = TypeVar("E", default=Never)
 
 
@@ -127,31 +129,23 @@ class Deferred(Handle, Generic[A, E]):
         return "Deferred()" if self.name is None else f"Deferred(name={self.name!r})"
 
 
-@final
+@structure.slotted
 class DeferredGet(Operation[A_co, E_co]):
     """Wait until a deferred is completed."""
 
-    __slots__ = ("deferred",)
-
-    def __init__(self, deferred: Deferred[Any, Any]) -> None:
-        self.deferred: Deferred[Any, Any] = deferred
+    deferred: Deferred[Any, Any]
 
     @override
     def describe(self) -> str:
         return f"get {self.deferred.describe()}"
 
 
-@final
+@structure.slotted
 class DeferredComplete(Operation[bool]):
     """Complete a deferred, unless it is completed."""
 
-    __slots__ = ("deferred", "outcome")
-
-    def __init__(
-        self, deferred: Deferred[Any, Any], outcome: Succeeded[Any] | FailedWith[Any]
-    ) -> None:
-        self.deferred: Deferred[Any, Any] = deferred
-        self.outcome: Succeeded[Any] | FailedWith[Any] = outcome
+    deferred: Deferred[Any, Any]
+    outcome: Succeeded[Any] | FailedWith[Any]
 
     @override
     def describe(self) -> str:
@@ -161,14 +155,11 @@ class DeferredComplete(Operation[bool]):
         return f"fail {self.deferred.describe()} with {quoted(outcome.error)}"
 
 
-@final
+@structure.slotted
 class DeferredIsDone(Operation[bool]):
     """Return whether a deferred is complete."""
 
-    __slots__ = ("deferred",)
-
-    def __init__(self, deferred: Deferred[Any, Any]) -> None:
-        self.deferred: Deferred[Any, Any] = deferred
+    deferred: Deferred[Any, Any]
 
     @override
     def describe(self) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, Self
 
 from typing_extensions import TypeVar, override
 
@@ -11,7 +11,6 @@ from effactor._quoting import quoted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from typing import Never
 
 W = TypeVar("W")
 X = TypeVar("X")

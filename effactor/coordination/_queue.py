@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count
@@ -12,16 +12,12 @@ from effactor._quoting import quoted
 from effactor.coordination._handle import Handle
 from effactor.coordination._queue_rules import QueueRules
 from effactor.programs._operation import Operation
-from effactor.programs._program import A_co, Always, Composite, E_co, F_co, Map, Program
+from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
+from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-A = TypeVar("A")
-B = TypeVar("B")
-E = TypeVar("E")
-F = TypeVar("F")
 
 
 @final
@@ -154,13 +150,9 @@ class Queue(Handle, Generic[A]):
 
     @override
     def __repr__(self) -> str:
-        inside: list[str] = []
-        if self.capacity is not None:
-            inside.append(f"capacity={self.capacity}")
-        if self.order != "fifo":
-            inside.append(f"order={self.order!r}")
-        if self.name is not None:
-            inside.append(f"name={self.name!r}")
+        order = None if self.order == "fifo" else self.order
+        given = {"capacity": self.capacity, "order": order, "name": self.name}
+        inside = (f"{key}={value!r}" for key, value in given.items() if value is not None)
         return f"Queue({', '.join(inside)})"
 
 
@@ -168,16 +160,13 @@ def _is_nothing(size: int) -> bool:
     return size == 0
 
 
-@final
+@structure.slotted
 class QueuePut(Operation[None]):
     """Add an item to a queue."""
 
-    __slots__ = ("item", "priority", "queue")
-
-    def __init__(self, queue: Queue[Any], item: Any, priority: float) -> None:
-        self.queue: Queue[Any] = queue
-        self.item: Any = item
-        self.priority: float = priority
+    queue: Queue[Any]
+    item: Any
+    priority: float
 
     @override
     def describe(self) -> str:
@@ -185,77 +174,59 @@ class QueuePut(Operation[None]):
         return f"put {quoted(self.item)} into {self.queue.describe()}{rank}"
 
 
-@final
+@structure.slotted
 class QueueGet(Operation[A_co]):
     """Take the next item of a queue."""
 
-    __slots__ = ("queue",)
-
-    def __init__(self, queue: Queue[Any]) -> None:
-        self.queue: Queue[Any] = queue
+    queue: Queue[Any]
 
     @override
     def describe(self) -> str:
         return f"get from {self.queue.describe()}"
 
 
-@final
+@structure.slotted
 class QueueDone(Operation[None]):
     """Mark one taken item as finished."""
 
-    __slots__ = ("queue",)
-
-    def __init__(self, queue: Queue[Any]) -> None:
-        self.queue: Queue[Any] = queue
+    queue: Queue[Any]
 
     @override
     def describe(self) -> str:
         return f"finish a job of {self.queue.describe()}"
 
 
-@final
+@structure.slotted
 class QueueJoin(Operation[None]):
     """Wait until every item of a queue is finished."""
 
-    __slots__ = ("queue",)
-
-    def __init__(self, queue: Queue[Any]) -> None:
-        self.queue: Queue[Any] = queue
+    queue: Queue[Any]
 
     @override
     def describe(self) -> str:
         return f"join {self.queue.describe()}"
 
 
-@final
+@structure.slotted
 class QueueSize(Operation[int]):
     """Return the number of items in a queue."""
 
-    __slots__ = ("queue",)
-
-    def __init__(self, queue: Queue[Any]) -> None:
-        self.queue: Queue[Any] = queue
+    queue: Queue[Any]
 
     @override
     def describe(self) -> str:
         return f"count the items of {self.queue.describe()}"
 
 
-@final
+@structure.slotted
 class QueueProcess(Composite[A_co, E_co, F_co]):
     """Take one item of *queue* and run *function*'s program for it."""
 
-    __slots__ = ("function", "queue")
-
-    def __init__(
-        self, queue: Queue[Any], function: Callable[[Any], Program[Any, Any, Any]]
-    ) -> None:
-        self.queue: Queue[Any] = queue
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    queue: Queue[Any]
+    function: Callable[[Any], Program[Any, Any, Any]]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         """Get, work, done."""
-        return Bracket(
-            QueueGet(self.queue), self.function, Always(QueueDone(self.queue)), interruptible=True
-        )
+        done = Always(QueueDone(self.queue))
+        return Bracket(QueueGet(self.queue), self.function, done, interruptible=True)

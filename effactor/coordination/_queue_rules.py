@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import heapq
 from collections import deque
-from typing import TYPE_CHECKING, Any, Generic, Protocol, final
+from typing import TYPE_CHECKING, Any, Generic, final
 
 from typing_extensions import TypeVar
 
+import effactor.programs._structure as structure
 from effactor.coordination._handle import WaitQueue
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 W = TypeVar("W")
 
 
-@final
+@structure.slotted
 class Entry:
     """One item on its way through a queue.
 
@@ -31,36 +32,9 @@ class Entry:
         serial: Its number among all that were ever put; it keeps its place by it.
     """
 
-    __slots__ = ("item", "priority", "serial")
-
-    def __init__(self, item: Any, priority: float, serial: int) -> None:
-        self.item: Any = item
-        self.priority: float = priority
-        self.serial: int = serial
-
-
-class Items(Protocol):
-    """The entries that wait to be taken."""
-
-    def __len__(self) -> int:
-        """Count them."""
-        ...
-
-    def push(self, entry: Entry) -> None:
-        """Put a new entry in; its serial is the largest so far."""
-        ...
-
-    def pop(self) -> Entry:
-        """Take the next entry out; there must be one."""
-        ...
-
-    def restore(self, entry: Entry) -> None:
-        """Put an entry that was taken out back into its place."""
-        ...
-
-    def remove(self, entry: Entry) -> bool:
-        """Take a certain entry out."""
-        ...
+    item: Any
+    priority: float
+    serial: int
 
 
 @final
@@ -86,12 +60,8 @@ class InOrder:
 
     def restore(self, entry: Entry) -> None:
         """Put an entry back before all that were put after it."""
-        place = 0
-        for other in self._entries:
-            if other.serial > entry.serial:
-                break
-            place += 1
-        self._entries.insert(place, entry)
+        later = (place for place, other in enumerate(self._entries) if other.serial > entry.serial)
+        self._entries.insert(next(later, len(self._entries)), entry)
 
     def remove(self, entry: Entry) -> bool:
         """Take a certain entry out, if it is there."""
@@ -151,14 +121,10 @@ class QueueRules(Generic[W]):
     __slots__ = ("_capacity", "_serial", "getters", "in_hand", "items", "joiners", "putters")
 
     def __init__(self, capacity: int | None, *, by_priority: bool) -> None:
-        """Begin empty.
-
-        Args:
-            capacity: The maximum number of items; None for no limit.
-        """
+        """Begin empty; a *capacity* of None is no limit."""
         self._capacity: int | None = capacity
         self._serial: int = 0
-        self.items: Items = ByPriority() if by_priority else InOrder()
+        self.items: InOrder | ByPriority = ByPriority() if by_priority else InOrder()
         self.getters: WaitQueue[W, None] = WaitQueue()
         self.putters: WaitQueue[W, tuple[Any, float]] = WaitQueue()
         self.joiners: WaitQueue[W, None] = WaitQueue()

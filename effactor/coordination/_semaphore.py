@@ -17,16 +17,14 @@ from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle, WaitQueue
 from effactor.programs._operation import Operation
-from effactor.programs._program import A_co, Always, Composite, E_co, F_co, Program
+from effactor.programs._program import Always, Composite, Program
 from effactor.programs._resources import Bracket
+from effactor.programs._typevars import A, A_co, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 W = TypeVar("W")
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
 
 
 class SemaphoreRules(Generic[W]):
@@ -150,15 +148,12 @@ class Semaphore(Handle):
         return f"Semaphore({self.permits}{name})"
 
 
-@final
+@structure.slotted
 class Permits(structure.FunctionValue):
     """The last step of `semaphore.with_permits(n)(program)`."""
 
-    __slots__ = ("permits", "semaphore")
-
-    def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        self.semaphore: Semaphore = semaphore
-        self.permits: int = permits
+    semaphore: Semaphore
+    permits: int
 
     def __call__(self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Hold the permits while *program* runs."""
@@ -166,69 +161,54 @@ class Permits(structure.FunctionValue):
         return WithPermits(self.semaphore, self.permits, program)
 
 
-@final
+@structure.slotted
 class WithPermits(Composite[A_co, E_co, F_co]):
     """Run *source* while holding *permits* of *semaphore*."""
 
-    __slots__ = ("permits", "semaphore", "source")
-
-    def __init__(self, semaphore: Semaphore, permits: int, source: Program[Any, Any, Any]) -> None:
-        self.semaphore: Semaphore = semaphore
-        self.permits: int = permits
-        self.source: Program[Any, Any, Any] = source
+    semaphore: Semaphore
+    permits: int
+    source: Program[Any, Any, Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         """Acquire, run, release."""
-        return Bracket(
-            SemaphoreAcquire(self.semaphore, self.permits),
-            Always(self.source),
-            Always(SemaphoreRelease(self.semaphore, self.permits)),
-            interruptible=True,
-        )
+        acquire = SemaphoreAcquire(self.semaphore, self.permits)
+        release = SemaphoreRelease(self.semaphore, self.permits)
+        return Bracket(acquire, Always(self.source), Always(release), interruptible=True)
 
 
 # Not for users by themselves: only a bracket makes sure that a release follows.
 
 
-@final
+@structure.slotted
 class SemaphoreAcquire(Operation[None]):
     """Wait for permits."""
 
-    __slots__ = ("permits", "semaphore")
-
-    def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        self.semaphore: Semaphore = semaphore
-        self.permits: int = permits
+    semaphore: Semaphore
+    permits: int
 
     @override
     def describe(self) -> str:
         return f"acquire {counted(self.permits)} of {self.semaphore.describe()}"
 
 
-@final
+@structure.slotted
 class SemaphoreRelease(Operation[None]):
     """Release permits."""
 
-    __slots__ = ("permits", "semaphore")
-
-    def __init__(self, semaphore: Semaphore, permits: int) -> None:
-        self.semaphore: Semaphore = semaphore
-        self.permits: int = permits
+    semaphore: Semaphore
+    permits: int
 
     @override
     def describe(self) -> str:
         return f"release {counted(self.permits)} of {self.semaphore.describe()}"
 
 
-@final
+@structure.slotted
 class SemaphoreAvailable(Operation[int]):
     """Return the number of available permits."""
 
-    __slots__ = ("semaphore",)
-
-    def __init__(self, semaphore: Semaphore) -> None:
-        self.semaphore: Semaphore = semaphore
+    semaphore: Semaphore
 
     @override
     def describe(self) -> str:

@@ -4,113 +4,55 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, overload
 
-from typing_extensions import TypeVar
-
 from effactor._arguments import count
 from effactor.programs._parallel import AtLeast, Quorum, check_programs
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5  # noqa: TC001
 
 if TYPE_CHECKING:
     from effactor.errors import BranchesFailed
     from effactor.programs._program import Program
 
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
-A1 = TypeVar("A1")
-A2 = TypeVar("A2")
-A3 = TypeVar("A3")
-A4 = TypeVar("A4")
-A5 = TypeVar("A5")
-E1 = TypeVar("E1")
-E2 = TypeVar("E2")
-E3 = TypeVar("E3")
-E4 = TypeVar("E4")
-E5 = TypeVar("E5")
-F1 = TypeVar("F1")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
-F4 = TypeVar("F4")
-F5 = TypeVar("F5")
-
 
 # For each number of programs up to five there are four overloads: see `race`.
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1],
-    q: Program[A2],
-    /,
+    needed: int, p: Program[A1], q: Program[A2], /
 ) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
-    needed: int,
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    /,
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], /
 ) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2]]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    /,
+    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
 ) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never], F1 | F2]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    /,
+    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
 ) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2], F1 | F2]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    /,
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], /
 ) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
-    needed: int,
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    /,
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
 ) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3]]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    /,
+    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
 ) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never], F1 | F2 | F3]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    /,
+    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
 ) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    /,
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
 ) -> Program[Quorum[A1 | A2 | A3 | A4, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
-    needed: int,
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    /,
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
 ) -> Program[Quorum[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4], BranchesFailed[E1 | E2 | E3 | E4]]: ...
 @overload
 def at_least(
@@ -136,13 +78,7 @@ def at_least(
 ]: ...
 @overload
 def at_least(
-    needed: int,
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    t: Program[A5],
-    /,
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
@@ -184,8 +120,8 @@ def at_least(
 ]: ...
 @overload
 def at_least(
-    needed: int, /, *programs: Program[A, E, F]
-) -> Program[Quorum[A, E], BranchesFailed[E], F]: ...
+    needed: int, /, *programs: Program[A1, E1, F1]
+) -> Program[Quorum[A1, E1], BranchesFailed[E1], F1]: ...
 def at_least(
     needed: int, /, *programs: Program[Any, Any, Any]
 ) -> Program[Quorum[Any, Any], BranchesFailed[Any], Any]:

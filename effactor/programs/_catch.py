@@ -9,34 +9,22 @@ from typing_extensions import TypeVar
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.programs._program import Catch, Program
+from effactor.programs._typevars import E2, E3, E4, E5, F2, A, B, E, F
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-A = TypeVar("A")
-B = TypeVar("B")
-E = TypeVar("E")
-E2 = TypeVar("E2")
-E3 = TypeVar("E3")
-E4 = TypeVar("E4")
-E5 = TypeVar("E5")
 E6 = TypeVar("E6")
 E7 = TypeVar("E7")
 E8 = TypeVar("E8")
-F = TypeVar("F")
-F2 = TypeVar("F2")
 
 
+@structure.slotted
 class Recovering(Generic[E, B, E2, F2]):
     """The last step of `catch(Error)(handler)(program)`."""
 
-    __slots__ = ("classes", "handler")
-
-    def __init__(
-        self, classes: tuple[type[Any], ...], handler: Callable[[E], Program[B, E2, F2]]
-    ) -> None:
-        self.classes: tuple[type[Any], ...] = classes
-        self.handler: Callable[[E], Program[B, E2, F2]] = handler
+    classes: tuple[type[Any], ...]
+    handler: Callable[[E], Program[B, E2, F2]]
 
     @overload
     def __call__(self, program: Program[A, E, F]) -> Program[A | B, E2, F | F2]: ...
@@ -48,20 +36,15 @@ class Recovering(Generic[E, B, E2, F2]):
         return Catch(source, self.classes, self.handler)
 
 
+@structure.slotted
 class Catching(Generic[E]):
     """The middle step of `catch(Error)(handler)(program)`."""
 
-    __slots__ = ("classes",)
-
-    def __init__(self, classes: tuple[type[E], ...]) -> None:
-        self.classes: tuple[type[E], ...] = classes
+    classes: tuple[type[E], ...]
 
     def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
         """Name the recovery."""
-        if not callable(handler):
-            raise TypeError(
-                f"catch: handler must be a function that returns a program, got {quoted(handler)}"
-            )
+        structure.a_function("catch", "handler", handler, "a program")
         return Recovering(self.classes, handler)
 
 
@@ -69,48 +52,33 @@ class Catching(Generic[E]):
 @overload
 def catch(error: type[E], /) -> Catching[E]: ...
 @overload
-def catch(error: type[E], error2: type[E2], /) -> Catching[E | E2]: ...
+def catch(a: type[E], b: type[E2], /) -> Catching[E | E2]: ...
 @overload
-def catch(error: type[E], error2: type[E2], error3: type[E3], /) -> Catching[E | E2 | E3]: ...
+def catch(a: type[E], b: type[E2], c: type[E3], /) -> Catching[E | E2 | E3]: ...
 @overload
-def catch(
-    error: type[E], error2: type[E2], error3: type[E3], error4: type[E4], /
-) -> Catching[E | E2 | E3 | E4]: ...
+def catch(a: type[E], b: type[E2], c: type[E3], d: type[E4], /) -> Catching[E | E2 | E3 | E4]: ...
 @overload
 def catch(
-    error: type[E], error2: type[E2], error3: type[E3], error4: type[E4], error5: type[E5], /
+    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], /
 ) -> Catching[E | E2 | E3 | E4 | E5]: ...
 @overload
 def catch(
-    error: type[E],
-    error2: type[E2],
-    error3: type[E3],
-    error4: type[E4],
-    error5: type[E5],
-    error6: type[E6],
-    /,
+    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], f: type[E6], /
 ) -> Catching[E | E2 | E3 | E4 | E5 | E6]: ...
 @overload
 def catch(
-    error: type[E],
-    error2: type[E2],
-    error3: type[E3],
-    error4: type[E4],
-    error5: type[E5],
-    error6: type[E6],
-    error7: type[E7],
-    /,
+    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], f: type[E6], g: type[E7], /
 ) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7]: ...
 @overload
 def catch(
-    error: type[E],
-    error2: type[E2],
-    error3: type[E3],
-    error4: type[E4],
-    error5: type[E5],
-    error6: type[E6],
-    error7: type[E7],
-    error8: type[E8],
+    a: type[E],
+    b: type[E2],
+    c: type[E3],
+    d: type[E4],
+    e: type[E5],
+    f: type[E6],
+    g: type[E7],
+    h: type[E8],
     /,
 ) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7 | E8]: ...
 @overload

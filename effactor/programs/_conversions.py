@@ -16,19 +16,17 @@ from typing import TYPE_CHECKING, Any, overload
 
 from returns.maybe import Maybe, Some
 from returns.result import Failure, Result, Success
-from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.programs._program import Fail, Program, Pure
+from effactor.programs._typevars import A, E  # noqa: TC001
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from returns.io import IOResult
-
-A = TypeVar("A")
-E = TypeVar("E")
 
 
 def from_result(result: Result[A, E]) -> Program[A, E]:
@@ -61,10 +59,7 @@ def from_maybe(maybe: Maybe[A], error: Any = None) -> Program[A, Any]:
     """
     if isinstance(maybe, Some):
         return Pure(maybe.unwrap())
-    if not isinstance(maybe, Maybe):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(
-            f"from_maybe: maybe must be a Some or Nothing of returns, got {quoted(maybe)}"
-        )
+    check_type("from_maybe", "maybe", maybe, Maybe, "a Some or Nothing of returns")
     return Fail(error)
 
 
@@ -84,22 +79,17 @@ def from_io_result(io_result: IOResult[A, E]) -> Program[A, E]:
     from returns.io import IO, IOResult
     from returns.unsafe import unsafe_perform_io
 
-    if not isinstance(io_result, IOResult):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(
-            "from_io_result: io_result must be an IOSuccess or IOFailure of returns, "
-            f"got {quoted(io_result)}"
-        )
+    expected = "an IOSuccess or IOFailure of returns"
+    check_type("from_io_result", "io_result", io_result, IOResult, expected)
     # "Unsafe" takes off the mark; the I/O was performed when the container was made.
     return from_result(unsafe_perform_io(IO.from_ioresult(io_result)))
 
 
+@structure.slotted
 class ResultOf(structure.FunctionValue):
     """The function that converts *function*'s `Result` to a program."""
 
-    __slots__ = ("function",)
-
-    def __init__(self, function: Callable[[Any], Result[Any, Any]]) -> None:
-        self.function: Callable[[Any], Result[Any, Any]] = function
+    function: Callable[[Any], Result[Any, Any]]
 
     def __call__(self, answer: Any) -> Program[Any, Any]:
         """Return the program for this answer."""

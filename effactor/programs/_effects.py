@@ -15,19 +15,13 @@ import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
+from effactor.programs._typevars import E2, F2, F3, A, E, F, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-E = TypeVar("E")
-F = TypeVar("F")
 F_co = TypeVar("F_co", covariant=True)
-R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
-A = TypeVar("A")
-E2 = TypeVar("E2")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
 F_contra = TypeVar("F_contra", contravariant=True)
 E_co = TypeVar("E_co", covariant=True, default=Never)
 G_co = TypeVar("G_co", covariant=True, default=Never)
@@ -72,13 +66,11 @@ class Answerable(Protocol[F_co, R]):
         ...
 
 
+@structure.slotted
 class Perform(Program[R_co, Never, F_co]):
     """Perform one of the user's effects."""
 
-    __slots__ = ("effect",)
-
-    def __init__(self, effect: Any) -> None:
-        self.effect: Any = effect
+    effect: Any
 
 
 @overload
@@ -137,6 +129,7 @@ class Entry(Protocol[F_co, E_co, G_co]):
         ...
 
 
+@structure.slotted
 class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
     """A handler of the effects `F`. Call it with a program to install it.
 
@@ -144,11 +137,7 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
     create handlers.
     """
 
-    __slots__ = ("table",)
-
-    def __init__(self, table: Table) -> None:
-        """Store the table from effect classes to handler functions."""
-        self.table: Table = table
+    table: Table
 
     def __handling__(self) -> tuple[F_contra, E_co, G_co]:
         """Carry the types for type checkers. It is never called."""
@@ -172,15 +161,12 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
         return Handle(structure.a_program("handle", "program", program), self.table)
 
 
+@structure.slotted
 class Handler(Generic[F, R]):
     """The middle step of `handle(Effect)(function)(program)` and of `on(Effect)(function)`."""
 
-    __slots__ = ("effect", "where")
-
-    def __init__(self, where: str, effect: type[Any]) -> None:
-        """Keep the effect's class, and the name of the function that made this."""
-        self.where: str = where
-        self.effect: type[Any] = effect
+    where: str
+    effect: type[Any]
 
     # An answer might be a program too: the overloads overlap, and the first wins.
     @overload
@@ -226,16 +212,6 @@ def _answering(where: str, effect: type[Any], function: Any) -> Callable[[Any], 
         )
     answering: Callable[[Any], Any] = function
     return answering
-
-
-def is_handling(value: object) -> TypeIs[Handling[Any, Any, Any]]:
-    """Return whether *value* is a handler, as `on(Sql)(function)` makes it."""
-    return isinstance(value, Handling)
-
-
-def is_unfinished(value: object) -> TypeIs[Handler[Any, Any]]:
-    """Return whether *value* is a handler that has no function yet: `on(Sql)`."""
-    return isinstance(value, Handler)
 
 
 def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, Any]]]:

@@ -1,6 +1,6 @@
 """Operations for time, random numbers, ids, logs, function calls and `buggify`.
 
-After FoundationDB's BUGGIFY.
+`buggify` follows the BUGGIFY of FoundationDB.
 """
 
 from __future__ import annotations
@@ -8,12 +8,13 @@ from __future__ import annotations
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Literal, final, get_args, overload
 
-from typing_extensions import ParamSpec, TypeVar, override
+from typing_extensions import ParamSpec, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
+from effactor.programs._typevars import A  # noqa: TC001
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -22,13 +23,13 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
 
-A = TypeVar("A")
 P = ParamSpec("P")
 
 LogLevel = Literal["debug", "info", "warning", "error", "critical"]
 
 
 @final
+@structure.slotted
 class Sleep(Operation[None]):
     """Wait for some time.
 
@@ -38,10 +39,7 @@ class Sleep(Operation[None]):
         seconds: The duration.
     """
 
-    __slots__ = ("seconds",)
-
-    def __init__(self, seconds: float) -> None:
-        self.seconds: float = seconds
+    seconds: float
 
     @override
     def describe(self) -> str:
@@ -57,10 +55,6 @@ class Now(Operation[R_co]):
 
     __slots__ = ()
 
-    @override
-    def describe(self) -> str:
-        return "now"
-
 
 @final
 class Random(Operation[R_co]):
@@ -70,10 +64,6 @@ class Random(Operation[R_co]):
     """
 
     __slots__ = ()
-
-    @override
-    def describe(self) -> str:
-        return "random"
 
 
 @final
@@ -85,12 +75,9 @@ class Uuid(Operation[R_co]):
 
     __slots__ = ()
 
-    @override
-    def describe(self) -> str:
-        return "uuid"
-
 
 @final
+@structure.slotted
 class Log(Operation[None]):
     """Write to the log.
 
@@ -102,12 +89,9 @@ class Log(Operation[None]):
         fields: Additional data, by name.
     """
 
-    __slots__ = ("fields", "level", "text")
-
-    def __init__(self, level: LogLevel, text: str, fields: dict[str, object]) -> None:
-        self.level = level
-        self.text: str = text
-        self.fields: dict[str, object] = fields
+    level: LogLevel
+    text: str
+    fields: dict[str, object]
 
     @override
     def describe(self) -> str:
@@ -116,6 +100,7 @@ class Log(Operation[None]):
 
 
 @final
+@structure.slotted
 class Call(Operation[R_co]):
     """Call a function.
 
@@ -127,14 +112,9 @@ class Call(Operation[R_co]):
         kwargs: Its keyword arguments.
     """
 
-    __slots__ = ("args", "function", "kwargs")
-
-    def __init__(
-        self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
-    ) -> None:
-        self.function: Callable[..., Any] = function
-        self.args: tuple[Any, ...] = args
-        self.kwargs: dict[str, Any] = kwargs
+    function: Callable[..., Any]
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
 
     @override
     def describe(self) -> str:

@@ -12,8 +12,8 @@ from typing import Generic
 
 from typing_extensions import TypeAliasType, TypeVar
 
-A = TypeVar("A")
-E = TypeVar("E")
+from effactor.programs._typevars import A, E
+
 A_co = TypeVar("A_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True)
 

@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Any, Generic, Never, final
 
 from typing_extensions import override
 
+import effactor.programs._structure as structure
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import A_co, E_co, F_co, Program
+from effactor.programs._program import Program
+from effactor.programs._typevars import A_co, E_co, F_co
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
@@ -65,52 +67,40 @@ class Fiber(Generic[A_co, E_co]):
         )
 
 
-@final
+@structure.slotted
 class Fork(Program[A_co, E_co, F_co]):
     """Start *source* in the background and return its `Fiber`."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
+    source: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class JoinFiber(InternalOperation[A_co, E_co]):
     """Wait for a fork and return its result."""
 
-    __slots__ = ("fiber",)
-
-    def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        self.fiber: Fiber[Any, Any] = fiber
+    fiber: Fiber[Any, Any]
 
     @override
     def describe(self) -> str:
         return f"join the fork {self.fiber.name}"
 
 
-@final
+@structure.slotted
 class WaitFiber(InternalOperation[A_co]):
     """Wait for a fork and return its exit."""
 
-    __slots__ = ("fiber",)
-
-    def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        self.fiber: Fiber[Any, Any] = fiber
+    fiber: Fiber[Any, Any]
 
     @override
     def describe(self) -> str:
         return f"wait for the fork {self.fiber.name}"
 
 
-@final
+@structure.slotted
 class InterruptFiber(InternalOperation[A_co]):
     """Interrupt a fork and return its exit."""
 
-    __slots__ = ("fiber",)
-
-    def __init__(self, fiber: Fiber[Any, Any]) -> None:
-        self.fiber: Fiber[Any, Any] = fiber
+    fiber: Fiber[Any, Any]
 
     @override
     def describe(self) -> str:

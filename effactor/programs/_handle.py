@@ -4,40 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, overload
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.programs._effects import (
-    Entry,
-    Handler,
-    Handling,
-    Shared,
-    effect_class,
-    is_effect_class,
-    is_handling,
-    is_unfinished,
-)
+from effactor.programs._effects import Handler, Handling, Shared, effect_class, is_effect_class
+from effactor.programs._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, E, F, R  # noqa: TC001
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._effects import Answerable
+    from effactor.programs._effects import Answerable, Entry
 
-E = TypeVar("E")
-F = TypeVar("F")
 G = TypeVar("G")
-R = TypeVar("R")
-F1 = TypeVar("F1")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
-F4 = TypeVar("F4")
-F5 = TypeVar("F5")
-E1 = TypeVar("E1")
-E2 = TypeVar("E2")
-E3 = TypeVar("E3")
-E4 = TypeVar("E4")
-E5 = TypeVar("E5")
 G1 = TypeVar("G1")
 G2 = TypeVar("G2")
 G3 = TypeVar("G3")
@@ -54,112 +33,84 @@ def handle(effect: type[Answerable[F, R]], /) -> Handler[F, R]: ...
 @overload
 def handle(entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
 @overload
-def handle(
-    entry: Handling[F1, Never, Never], entry2: Handling[F2, Never, Never], /
-) -> Handling[F1 | F2, Never, Never]: ...
+def handle(a: Handling[F1], b: Handling[F2], /) -> Handling[F1 | F2]: ...
 @overload
 def handle(  # type: ignore[overload-overlap]
-    entry: Handling[F1, Never, G1], entry2: Handling[F2, Never, G2], /
+    a: Handling[F1, Never, G1], b: Handling[F2, Never, G2], /
 ) -> Handling[F1 | F2, Never, G1 | G2]: ...
 @overload
-def handle(
-    entry: Handling[F1, E1, Never], entry2: Handling[F2, E2, Never], /
-) -> Handling[F1 | F2, E1 | E2, Never]: ...
+def handle(a: Handling[F1, E1], b: Handling[F2, E2], /) -> Handling[F1 | F2, E1 | E2]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, G1], entry2: Handling[F2, E2, G2], /
+    a: Handling[F1, E1, G1], b: Handling[F2, E2, G2], /
 ) -> Handling[F1 | F2, E1 | E2, G1 | G2]: ...
 @overload
-def handle(
-    entry: Handling[F1, Never, Never],
-    entry2: Handling[F2, Never, Never],
-    entry3: Handling[F3, Never, Never],
-    /,
-) -> Handling[F1 | F2 | F3, Never, Never]: ...
+def handle(a: Handling[F1], b: Handling[F2], c: Handling[F3], /) -> Handling[F1 | F2 | F3]: ...
 @overload
 def handle(  # type: ignore[overload-overlap]
-    entry: Handling[F1, Never, G1],
-    entry2: Handling[F2, Never, G2],
-    entry3: Handling[F3, Never, G3],
-    /,
+    a: Handling[F1, Never, G1], b: Handling[F2, Never, G2], c: Handling[F3, Never, G3], /
 ) -> Handling[F1 | F2 | F3, Never, G1 | G2 | G3]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, Never],
-    entry2: Handling[F2, E2, Never],
-    entry3: Handling[F3, E3, Never],
-    /,
-) -> Handling[F1 | F2 | F3, E1 | E2 | E3, Never]: ...
+    a: Handling[F1, E1], b: Handling[F2, E2], c: Handling[F3, E3], /
+) -> Handling[F1 | F2 | F3, E1 | E2 | E3]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, G1], entry2: Handling[F2, E2, G2], entry3: Handling[F3, E3, G3], /
+    a: Handling[F1, E1, G1], b: Handling[F2, E2, G2], c: Handling[F3, E3, G3], /
 ) -> Handling[F1 | F2 | F3, E1 | E2 | E3, G1 | G2 | G3]: ...
 @overload
 def handle(
-    entry: Handling[F1, Never, Never],
-    entry2: Handling[F2, Never, Never],
-    entry3: Handling[F3, Never, Never],
-    entry4: Handling[F4, Never, Never],
-    /,
-) -> Handling[F1 | F2 | F3 | F4, Never, Never]: ...
+    a: Handling[F1], b: Handling[F2], c: Handling[F3], d: Handling[F4], /
+) -> Handling[F1 | F2 | F3 | F4]: ...
 @overload
 def handle(  # type: ignore[overload-overlap]
-    entry: Handling[F1, Never, G1],
-    entry2: Handling[F2, Never, G2],
-    entry3: Handling[F3, Never, G3],
-    entry4: Handling[F4, Never, G4],
+    a: Handling[F1, Never, G1],
+    b: Handling[F2, Never, G2],
+    c: Handling[F3, Never, G3],
+    d: Handling[F4, Never, G4],
     /,
 ) -> Handling[F1 | F2 | F3 | F4, Never, G1 | G2 | G3 | G4]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, Never],
-    entry2: Handling[F2, E2, Never],
-    entry3: Handling[F3, E3, Never],
-    entry4: Handling[F4, E4, Never],
-    /,
-) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4, Never]: ...
+    a: Handling[F1, E1], b: Handling[F2, E2], c: Handling[F3, E3], d: Handling[F4, E4], /
+) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, G1],
-    entry2: Handling[F2, E2, G2],
-    entry3: Handling[F3, E3, G3],
-    entry4: Handling[F4, E4, G4],
+    a: Handling[F1, E1, G1],
+    b: Handling[F2, E2, G2],
+    c: Handling[F3, E3, G3],
+    d: Handling[F4, E4, G4],
     /,
 ) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4, G1 | G2 | G3 | G4]: ...
 @overload
 def handle(
-    entry: Handling[F1, Never, Never],
-    entry2: Handling[F2, Never, Never],
-    entry3: Handling[F3, Never, Never],
-    entry4: Handling[F4, Never, Never],
-    entry5: Handling[F5, Never, Never],
-    /,
-) -> Handling[F1 | F2 | F3 | F4 | F5, Never, Never]: ...
+    a: Handling[F1], b: Handling[F2], c: Handling[F3], d: Handling[F4], e: Handling[F5], /
+) -> Handling[F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def handle(  # type: ignore[overload-overlap]
-    entry: Handling[F1, Never, G1],
-    entry2: Handling[F2, Never, G2],
-    entry3: Handling[F3, Never, G3],
-    entry4: Handling[F4, Never, G4],
-    entry5: Handling[F5, Never, G5],
+    a: Handling[F1, Never, G1],
+    b: Handling[F2, Never, G2],
+    c: Handling[F3, Never, G3],
+    d: Handling[F4, Never, G4],
+    e: Handling[F5, Never, G5],
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, Never, G1 | G2 | G3 | G4 | G5]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, Never],
-    entry2: Handling[F2, E2, Never],
-    entry3: Handling[F3, E3, Never],
-    entry4: Handling[F4, E4, Never],
-    entry5: Handling[F5, E5, Never],
+    a: Handling[F1, E1],
+    b: Handling[F2, E2],
+    c: Handling[F3, E3],
+    d: Handling[F4, E4],
+    e: Handling[F5, E5],
     /,
-) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, Never]: ...
+) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
 def handle(
-    entry: Handling[F1, E1, G1],
-    entry2: Handling[F2, E2, G2],
-    entry3: Handling[F3, E3, G3],
-    entry4: Handling[F4, E4, G4],
-    entry5: Handling[F5, E5, G5],
+    a: Handling[F1, E1, G1],
+    b: Handling[F2, E2, G2],
+    c: Handling[F3, E3, G3],
+    d: Handling[F4, E4, G4],
+    e: Handling[F5, E5, G5],
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
 @overload
@@ -197,7 +148,7 @@ def handle(*entries: Any) -> Any:
     Raises:
         TypeError: If an entry has a wrong type, or an earlier entry handles all its effects.
     """
-    if len(entries) == 1 and not (is_handling(entries[0]) or is_unfinished(entries[0])):
+    if len(entries) == 1 and not (_is_handling(entries[0]) or _is_unfinished(entries[0])):
         one: Handler[Any, Any] = Handler("handle", effect_class("handle", entries[0]))
         return one
     if not entries:
@@ -213,11 +164,21 @@ def handle(*entries: Any) -> Any:
     return level
 
 
+def _is_handling(value: object) -> TypeIs[Handling[Any, Any, Any]]:
+    """Return whether *value* is a handler, as `on(Sql)(function)` makes it."""
+    return isinstance(value, Handling)
+
+
+def _is_unfinished(value: object) -> TypeIs[Handler[Any, Any]]:
+    """Return whether *value* is a handler that has no function yet: `on(Sql)`."""
+    return isinstance(value, Handler)
+
+
 def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
     """Return an entry of `handle` that is a handler."""
-    if is_handling(entry):
+    if _is_handling(entry):
         return entry
-    if is_unfinished(entry):
+    if _is_unfinished(entry):
         name = entry.effect.__name__
         msg = f"handle: entry {number}, for {name}, has no function: write on({name})(function)"
     elif is_effect_class(entry):
@@ -247,12 +208,9 @@ def _function_beside(
             return other.joined(function)
         name = effect.__name__
         if effect is known:
-            msg = f"handle: {name} has two handlers; remove one, or nest two handle(...)"
-        else:
-            base = known.__name__
-            msg = (
-                f"handle: on({name}) would never be called, because on({base}) before it "
-                f"handles all {name} effects: put on({name}) first"
-            )
-        raise TypeError(msg)
+            raise TypeError(f"handle: {name} has two handlers; remove one, or nest two handle(...)")
+        raise TypeError(
+            f"handle: on({name}) would never be called, because on({known.__name__}) before it "
+            f"handles all {name} effects: put on({name}) first"
+        )
     return function

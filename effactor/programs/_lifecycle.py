@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, final
 
-from typing_extensions import TypeVar, Unpack, override
+from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT, props
 from effactor.programs._operation import Operation, R_co, a_ref, check_spawn, check_stop_mode
-from effactor.programs._program import E_co, Program
+from effactor.programs._typevars import E_co, M
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import Props, SpawnOptions
     from effactor.errors import ActorNotFound
+    from effactor.programs._program import Program
 
-
-M = TypeVar("M")
 
 structure.unsaid(DEFAULT)
 
 
 @final
+@structure.slotted
 class Stop(Operation[None]):
     """Stop an actor.
 
@@ -38,11 +38,8 @@ class Stop(Operation[None]):
         mode: `"graceful"`, `"current"` or `"now"`.
     """
 
-    __slots__ = ("mode", "ref")
-
-    def __init__(self, ref: ActorRef[Any], mode: StopManner) -> None:
-        self.ref: ActorRef[Any] = ref
-        self.mode: StopManner = mode
+    ref: ActorRef[Any]
+    mode: StopManner
 
     @override
     def describe(self) -> str:
@@ -50,6 +47,7 @@ class Stop(Operation[None]):
 
 
 @final
+@structure.slotted
 class Join(Operation[None]):
     """Wait until an actor has stopped.
 
@@ -59,10 +57,7 @@ class Join(Operation[None]):
         ref: The actor.
     """
 
-    __slots__ = ("ref",)
-
-    def __init__(self, ref: ActorRef[Any]) -> None:
-        self.ref: ActorRef[Any] = ref
+    ref: ActorRef[Any]
 
     @override
     def describe(self) -> str:
@@ -70,6 +65,7 @@ class Join(Operation[None]):
 
 
 @final
+@structure.slotted
 class Watch(Operation[None]):
     """Watch another actor.
 
@@ -79,10 +75,7 @@ class Watch(Operation[None]):
         ref: The actor.
     """
 
-    __slots__ = ("ref",)
-
-    def __init__(self, ref: ActorRef[Any]) -> None:
-        self.ref: ActorRef[Any] = ref
+    ref: ActorRef[Any]
 
     @override
     def describe(self) -> str:
@@ -90,6 +83,7 @@ class Watch(Operation[None]):
 
 
 @final
+@structure.slotted
 class Unwatch(Operation[None]):
     """Stop watching another actor.
 
@@ -99,10 +93,7 @@ class Unwatch(Operation[None]):
         ref: The actor.
     """
 
-    __slots__ = ("ref",)
-
-    def __init__(self, ref: ActorRef[Any]) -> None:
-        self.ref: ActorRef[Any] = ref
+    ref: ActorRef[Any]
 
     @override
     def describe(self) -> str:
@@ -110,6 +101,7 @@ class Unwatch(Operation[None]):
 
 
 @final
+@structure.slotted
 class Spawn(Operation[R_co]):
     """Start an actor and return its ref.
 
@@ -121,14 +113,9 @@ class Spawn(Operation[R_co]):
         props: The other options of the actor.
     """
 
-    __slots__ = ("actor", "name", "props")
-
-    def __init__(
-        self, actor: Callable[[], Actor[Any]], name: str | None, props: Props = DEFAULT
-    ) -> None:
-        self.actor: Callable[[], Actor[Any]] = actor
-        self.name: str | None = name
-        self.props: Props = props
+    actor: Callable[[], Actor[Any]]
+    name: str | None
+    props: Props = DEFAULT
 
     @override
     def describe(self) -> str:
@@ -137,6 +124,7 @@ class Spawn(Operation[R_co]):
 
 
 @final
+@structure.slotted
 class Lookup(Operation[R_co, E_co]):
     """Find an actor by its path.
 
@@ -146,10 +134,7 @@ class Lookup(Operation[R_co, E_co]):
         path: The actor's path.
     """
 
-    __slots__ = ("path",)
-
-    def __init__(self, path: str) -> None:
-        self.path: str = path
+    path: str
 
     @override
     def describe(self) -> str:
@@ -164,10 +149,6 @@ class Self(Operation[R_co]):
     """
 
     __slots__ = ()
-
-    @override
-    def describe(self) -> str:
-        return "self"
 
 
 def free_stop(ref: ActorRef[Any], mode: StopManner = "graceful") -> Program[None]:
@@ -239,9 +220,7 @@ def free_unwatch(ref: ActorRef[Any]) -> Program[None]:
 
 
 def free_spawn(
-    actor: Callable[[], Actor[M]],
-    name: str | None = None,
-    **options: Unpack[SpawnOptions],
+    actor: Callable[[], Actor[M]], name: str | None = None, **options: Unpack[SpawnOptions]
 ) -> Program[ActorRef[M]]:
     """Start an actor as a child of the actor that runs the program, or else of the system.
 

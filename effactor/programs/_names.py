@@ -1,18 +1,18 @@
-"""The names of programs and of the functions that they hold, for paths, traces and errors."""
+"""The names of programs, and of the functions and values that they hold."""
 
 from __future__ import annotations
 
 import functools
-import re
-from functools import cache
+from datetime import datetime
 from typing import Any, Final
+from uuid import UUID
 
+from effactor._quoting import error_text, one_line, quoted
+from effactor.programs._operation import Operation
 from effactor.programs._program import Block, Named
-from effactor.traces._record import shown
+from effactor.programs._structure import in_words
 
 _DEPTH: Final = 100  # names are made often, and a program may be thousands of nodes deep
-
-_WORDS: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 
 
 def name_of(program: Any) -> str:
@@ -26,27 +26,27 @@ def name_of(program: Any) -> str:
         if source is None:
             break
         program = source
-    return _in_words(type(program).__name__)
+    return in_words(program.__class__).replace(" ", "_")
 
 
-@cache
-def _in_words(operation: str) -> str:
-    return _WORDS.sub("_", operation).lower()
+def shown(value: object, width: int = 120) -> str:
+    """Return the text of a value: one line of at most *width*, without memory addresses."""
+    if isinstance(value, BaseException):
+        return error_text(value, width)
+    if isinstance(value, datetime | UUID):
+        return str(value)
+    if isinstance(value, Operation):
+        return one_line(value.describe(), width)
+    if callable(value) and hasattr(value, "__qualname__"):
+        return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
+    return quoted(value, width)
 
 
 _WIDTH: Final = 60  # of a callable object's repr
 
 
 def name_of_function(function: Any) -> str:
-    """Name a function.
-
-    Args:
-        function: Any callable; of a `partial` its function counts.
-
-    Returns:
-        Its name, with its class if it is a method; `lambda`; or the repr of a callable
-        object.
-    """
+    """Return the name of a function, with its class; `lambda`; or the repr of a callable object."""
     while isinstance(function, functools.partial):
         function = function.func
     name = getattr(function, "__qualname__", None)

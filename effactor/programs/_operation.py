@@ -8,11 +8,11 @@ from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.programs._program import E_co, Program
-
-R_co = TypeVar("R_co", covariant=True, default=Any)
+from effactor.programs._program import Program
+from effactor.programs._typevars import E_co
 
 # With a default, so that a handler can annotate its argument as `Ask`.
+R_co = TypeVar("R_co", covariant=True, default=Any)
 
 
 class Operation(Program[R_co, E_co]):
@@ -40,7 +40,8 @@ class Operation(Program[R_co, E_co]):
         Returns:
             Text such as `ask /inventory Look('tea')`.
         """
-        return structure.render(self)
+        cls: Any = type(self)  # to mypy a class is not hashable
+        return structure.render(self) if structure.fields(self) else structure.in_words(cls)
 
 
 class InternalOperation(Operation[R_co, E_co]):
@@ -70,11 +71,7 @@ def is_callable(target: object) -> bool:
 
 
 def check_options(where: str, options: object) -> None:
-    """Check the options of a message.
-
-    Args:
-        options: What was given, not None.
-    """
+    """Check the options of a message, which are not None."""
     # Duck-typed, as `a_ref` is.
     if not hasattr(options, "correlation_id") or isinstance(options, type):
         raise TypeError(f"{where}: options must be SendOptions(...), got {quoted(options)}")
@@ -96,11 +93,7 @@ def is_name(name: object) -> bool:
 def check_spawn(
     where: str, actor: object, name: object, argument: str = "actor", named: str = "name"
 ) -> None:
-    """Check the arguments of `spawn`.
-
-    Args:
-        name: What should be None or a name.
-    """
+    """Check the arguments of `spawn`."""
     # Of a class it is certain already; the other look-up costs as much as the spawn.
     if not isinstance(actor, type) and hasattr(type(actor), "on_receive"):
         raise TypeError(

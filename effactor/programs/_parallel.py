@@ -10,23 +10,20 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import A_co, E_co, F_co, Program
+from effactor.programs._program import Program
+from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor.programs._exits import Exit
 
-A = TypeVar("A")
-B = TypeVar("B")
-E = TypeVar("E")
-F = TypeVar("F")
 
 Mode = Literal["fail_fast", "collect"]
 
@@ -45,78 +42,52 @@ class Quorum(Generic[A_co, E_co]):
     failed: tuple[E_co, ...]
 
 
-@final
+@structure.slotted
 class Zip(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the tuple of their results."""
 
-    __slots__ = ("programs",)
-
-    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+    programs: tuple[Program[Any, Any, Any], ...]
 
 
-@final
+@structure.slotted
 class Gather(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently, at most *concurrency* at a time, and return a list."""
 
-    __slots__ = ("concurrency", "mode", "programs")
-
-    def __init__(
-        self, programs: tuple[Program[Any, Any, Any], ...], concurrency: int | None, mode: Mode
-    ) -> None:
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
-        self.concurrency: int | None = concurrency
-        self.mode: Mode = mode
+    programs: tuple[Program[Any, Any, Any], ...]
+    concurrency: int | None
+    mode: Mode
 
 
-@final
+@structure.slotted
 class Traverse(Program[A_co, E_co, F_co]):
     """Run the program that *function* returns for each item, and return a list."""
 
-    __slots__ = ("concurrency", "function", "items", "mode")
-
-    def __init__(
-        self,
-        items: tuple[Any, ...],
-        function: Callable[[Any], Program[Any, Any, Any]],
-        concurrency: int | None,
-        mode: Mode,
-    ) -> None:
-        self.items: tuple[Any, ...] = items
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
-        self.concurrency: int | None = concurrency
-        self.mode: Mode = mode
+    items: tuple[Any, ...]
+    function: Callable[[Any], Program[Any, Any, Any]]
+    concurrency: int | None
+    mode: Mode
 
 
-@final
+@structure.slotted
 class Race(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the first result or failure."""
 
-    __slots__ = ("programs",)
-
-    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+    programs: tuple[Program[Any, Any, Any], ...]
 
 
-@final
+@structure.slotted
 class FirstSuccess(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the first successful result."""
 
-    __slots__ = ("programs",)
-
-    def __init__(self, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+    programs: tuple[Program[Any, Any, Any], ...]
 
 
-@final
+@structure.slotted
 class AtLeast(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently until *needed* of them have succeeded."""
 
-    __slots__ = ("needed", "programs")
-
-    def __init__(self, needed: int, programs: tuple[Program[Any, Any, Any], ...]) -> None:
-        self.needed: int = needed
-        self.programs: tuple[Program[Any, Any, Any], ...] = programs
+    needed: int
+    programs: tuple[Program[Any, Any, Any], ...]
 
 
 @final

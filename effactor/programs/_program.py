@@ -2,11 +2,10 @@
 
 A program is a tree of nodes. `bind` creates a node on the heap and no stack frame, so chains of a
 million steps need no recursion (Bjarnason, "Stackless Scala with Free Monads", 2012). Operations
-are nodes. Combinators such as `catch`, `ensure`, `handle` and `named` are nodes, too, so that tools
-can show them before the program runs.
+are nodes. Combinators such as `catch`, `ensure`, `handle` and `named` are nodes, too, so that
+programs can be compared, written and pickled before they run.
 
-Nodes are classes with slots, not frozen dataclasses, because they are three times as fast to
-create. Do not assign to their fields.
+Do not assign to the fields of a node; `_structure` has their design.
 """
 
 from __future__ import annotations
@@ -16,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import number
-from effactor._quoting import quoted
+from effactor._arguments import check_type, number
 from effactor.programs._returns_interfaces import Applied, Container, ResultLikeProgram, swapped
+from effactor.programs._typevars import E2, F2, A, A_co, B, E, E_co, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -30,14 +29,6 @@ if TYPE_CHECKING:
     from effactor.programs._fork import Fiber
     from effactor.schedules._schedule import Schedule
 
-A = TypeVar("A")
-B = TypeVar("B")
-E = TypeVar("E")
-E2 = TypeVar("E2")
-F2 = TypeVar("F2")
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 X = TypeVar("X", bound=BaseException)
 X2 = TypeVar("X2", bound=BaseException)
 X3 = TypeVar("X3", bound=BaseException)
@@ -59,7 +50,7 @@ class Step(Generic[E_co, F_co]):
 class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
     """A workflow as a value: it returns an `A`, may fail with an `E`, and needs the effects `F`.
 
-    Building a program does nothing. Interpreters run it on live actors, simulate it or draw it. A
+    Building a program does nothing. Interpreters run it on live actors, simulate it or trace it. A
     program can run many times. Two programs are equal if they have the same structure.
     """
 
@@ -243,12 +234,10 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
     @overload
     def refine(self, defect: type[X], /) -> Program[A_co, E_co | X, F_co]: ...
     @overload
-    def refine(
-        self, defect: type[X], defect2: type[X2], /
-    ) -> Program[A_co, E_co | X | X2, F_co]: ...
+    def refine(self, a: type[X], b: type[X2], /) -> Program[A_co, E_co | X | X2, F_co]: ...
     @overload
     def refine(
-        self, defect: type[X], defect2: type[X2], defect3: type[X3], /
+        self, a: type[X], b: type[X2], c: type[X3], /
     ) -> Program[A_co, E_co | X | X2 | X3, F_co]: ...
     @overload
     def refine(self, *defects: type[X]) -> Program[A_co, E_co | X, F_co]: ...
@@ -413,10 +402,7 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is empty.
         """
-        if not isinstance(name, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f'named: name must be a string, as in named("checkout"), got {quoted(name)}'
-            )
+        check_type("named", "name", name, str, 'a string, as in named("checkout")')
         if not name:
             raise ValueError("named: name must not be empty")
         return Named(self, name)
@@ -493,143 +479,97 @@ structure.node_base(Program)
 
 
 @final
+@structure.slotted
 class Pure(Program[A_co]):
     """A program that returns a given value."""
 
-    __slots__ = ("value",)
-
-    def __init__(self, value: A_co) -> None:
-        self.value: A_co = value
+    value: A_co
 
 
 @final
+@structure.slotted
 class Fail(Program[Never, E_co]):
     """A program that fails with a given failure."""
 
-    __slots__ = ("error",)
-
-    def __init__(self, error: E_co) -> None:
-        self.error: E_co = error
+    error: E_co
 
 
 @final
+@structure.slotted
 class FlatMap(Program[A_co, E_co, F_co]):
     """Run *source*, then the program that *function* returns for its result."""
 
-    __slots__ = ("function", "source")
-
-    # The type in between is existential, which Python cannot spell: hence Any.
-    def __init__(
-        self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
-    ) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    source: Program[Any, Any, Any]
+    function: Callable[[Any], Program[Any, Any, Any]]
 
 
-@final
+@structure.slotted
 class Map(Program[A_co, E_co, F_co]):
     """Run *source* and apply *function* to its result."""
 
-    __slots__ = ("function", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], function: Callable[[Any], Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.function: Callable[[Any], Any] = function
+    source: Program[Any, Any, Any]
+    function: Callable[[Any], Any]
 
 
-@final
+@structure.slotted
 class Lash(Program[A_co, E_co, F_co]):
     """Run *source*. If it fails, run the program that *function* returns for the failure."""
 
-    __slots__ = ("function", "source")
-
-    def __init__(
-        self, source: Program[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
-    ) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    source: Program[Any, Any, Any]
+    function: Callable[[Any], Program[Any, Any, Any]]
 
 
-@final
+@structure.slotted
 class Catch(Program[A_co, E_co, F_co]):
     """Run *source*; recover with *function* from failures of the given *classes*."""
 
-    __slots__ = ("classes", "function", "source")
-
-    def __init__(
-        self,
-        source: Program[Any, Any, Any],
-        classes: tuple[type[Any], ...],
-        function: Callable[[Any], Program[Any, Any, Any]],
-    ) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.classes: tuple[type[Any], ...] = classes
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    source: Program[Any, Any, Any]
+    classes: tuple[type[Any], ...]
+    function: Callable[[Any], Program[Any, Any, Any]]
 
 
-@final
+@structure.slotted
 class Attempt(Program[A_co, E_co, F_co]):
     """Run *source* and return `Success` or `Failure`."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
+    source: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class ExitOf(Program[A_co, E_co, F_co]):
     """Run *source* and return its `Exit`."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
+    source: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class Refine(Program[A_co, E_co, F_co]):
     """Run *source*; its defects of the given *classes* are failures."""
 
-    __slots__ = ("classes", "source")
-
-    def __init__(
-        self, source: Program[Any, Any, Any], classes: tuple[type[BaseException], ...]
-    ) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.classes: tuple[type[BaseException], ...] = classes
+    source: Program[Any, Any, Any]
+    classes: tuple[type[BaseException], ...]
 
 
-@final
+@structure.slotted
 class Named(Program[A_co, E_co, F_co]):
     """Run *source* under a *name*."""
 
-    __slots__ = ("name", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], name: str) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.name: str = name
+    source: Program[Any, Any, Any]
+    name: str
 
 
-@final
+@structure.slotted
 class Handle(Program[A_co, E_co, F_co]):
     """Run *source* with the effect handlers in *table*."""
 
-    __slots__ = ("source", "table")
-
-    def __init__(
-        self,
-        source: Program[Any, Any, Any],
-        table: tuple[tuple[type[Any], Callable[[Any], Any]], ...],
-    ) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.table: tuple[tuple[type[Any], Callable[[Any], Any]], ...] = table
+    source: Program[Any, Any, Any]
+    table: tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 
 
 class Composite(Program[A_co, E_co, F_co]):
     """Base class of nodes that expand to a program of simpler nodes when they run.
 
-    So drawings can show them, and an interpreter can implement them directly.
+    So they compare by their fields, and an interpreter can implement them directly.
     """
 
     __slots__ = ()
@@ -643,21 +583,13 @@ class Composite(Program[A_co, E_co, F_co]):
         raise NotImplementedError
 
 
-@final
+@structure.slotted
 class Block(Program[A_co, E_co, F_co]):
     """A do-block: a generator function and its arguments."""
 
-    __slots__ = ("args", "function", "kwargs")
-
-    def __init__(
-        self,
-        function: Callable[..., Generator[Any, Any, Any]],
-        args: tuple[Any, ...],
-        kwargs: dict[str, Any],
-    ) -> None:
-        self.function: Callable[..., Generator[Any, Any, Any]] = function
-        self.args: tuple[Any, ...] = args
-        self.kwargs: dict[str, Any] = kwargs
+    function: Callable[..., Generator[Any, Any, Any]]
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
 
 
 # The functions below are classes so that chains made with `then`, `tap` and `map_error`
@@ -677,26 +609,22 @@ class Always(structure.FunctionValue):
         return self.program
 
 
+@structure.slotted
 class Tap(structure.FunctionValue):
     """The function that runs *function*'s program and keeps the result."""
 
-    __slots__ = ("function",)
-
-    def __init__(self, function: Callable[[Any], Program[Any, Any, Any]]) -> None:
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    function: Callable[[Any], Program[Any, Any, Any]]
 
     def __call__(self, answer: Any) -> Program[Any, Any, Any]:
         """Return the program for this result."""
         return FlatMap(self.function(answer), Always(Pure(answer)))
 
 
+@structure.slotted
 class FailWith(structure.FunctionValue):
     """The function that fails with what *function* makes of the failure."""
 
-    __slots__ = ("function",)
-
-    def __init__(self, function: Callable[[Any], Any]) -> None:
-        self.function: Callable[[Any], Any] = function
+    function: Callable[[Any], Any]
 
     def __call__(self, failure: Any) -> Program[Any, Any, Any]:
         """Return the new failure."""
@@ -734,4 +662,4 @@ import effactor.programs._retries as retries  # noqa: E402
 from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
 from effactor.programs._fork import Fork  # noqa: E402
 from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
-from effactor.programs._retries import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402  # noqa: E402
+from effactor.programs._retries import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402

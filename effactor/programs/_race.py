@@ -4,32 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, overload
 
-from typing_extensions import TypeVar
-
 from effactor.programs._parallel import FirstSuccess, Race, check_programs
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5  # noqa: TC001
 
 if TYPE_CHECKING:
     from effactor.errors import BranchesFailed
     from effactor.programs._program import Program
-
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
-A1 = TypeVar("A1")
-A2 = TypeVar("A2")
-A3 = TypeVar("A3")
-A4 = TypeVar("A4")
-A5 = TypeVar("A5")
-E1 = TypeVar("E1")
-E2 = TypeVar("E2")
-E3 = TypeVar("E3")
-E4 = TypeVar("E4")
-E5 = TypeVar("E5")
-F1 = TypeVar("F1")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
-F4 = TypeVar("F4")
-F5 = TypeVar("F5")
 
 
 # For each number of programs up to five there are four overloads: with and without
@@ -38,72 +18,40 @@ F5 = TypeVar("F5")
 # all four, and the first counts. Each program has type variables of its own, because mypy
 # joins those of `*programs` to a common base; it does so for six programs and more.
 @overload
-def race(
-    p: Program[A1],
-    q: Program[A2],
-    /,
-) -> Program[A1 | A2]: ...
+def race(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], /
 ) -> Program[A1 | A2, E1 | E2]: ...
 @overload
 def race(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
 ) -> Program[A1 | A2, Never, F1 | F2]: ...
 @overload
 def race(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
 ) -> Program[A1 | A2, E1 | E2, F1 | F2]: ...
 @overload
-def race(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    /,
-) -> Program[A1 | A2 | A3]: ...
+def race(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[A1 | A2 | A3]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
 ) -> Program[A1 | A2 | A3, E1 | E2 | E3]: ...
 @overload
 def race(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
 ) -> Program[A1 | A2 | A3, Never, F1 | F2 | F3]: ...
 @overload
 def race(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
 ) -> Program[A1 | A2 | A3, E1 | E2 | E3, F1 | F2 | F3]: ...
 @overload
 def race(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
 ) -> Program[A1 | A2 | A3 | A4]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
 ) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4]: ...
 @overload
 def race(
@@ -123,12 +71,7 @@ def race(
 ) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
 @overload
 def race(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    t: Program[A5],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[A1 | A2 | A3 | A4 | A5]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
@@ -158,7 +101,7 @@ def race(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def race(*programs: Program[A, E, F]) -> Program[A, E, F]: ...
+def race(*programs: Program[A1, E1, F1]) -> Program[A1, E1, F1]: ...
 def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
     """Run programs concurrently and return the first result or failure.
 
@@ -177,72 +120,42 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
 
 # For each number of programs up to five there are four overloads: see `race`.
 @overload
-def first_success(
-    p: Program[A1],
-    q: Program[A2],
-    /,
-) -> Program[A1 | A2, BranchesFailed[Never]]: ...
+def first_success(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], /
 ) -> Program[A1 | A2, BranchesFailed[E1 | E2]]: ...
 @overload
 def first_success(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
 ) -> Program[A1 | A2, BranchesFailed[Never], F1 | F2]: ...
 @overload
 def first_success(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
 ) -> Program[A1 | A2, BranchesFailed[E1 | E2], F1 | F2]: ...
 @overload
 def first_success(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], /
 ) -> Program[A1 | A2 | A3, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
 ) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3]]: ...
 @overload
 def first_success(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
 ) -> Program[A1 | A2 | A3, BranchesFailed[Never], F1 | F2 | F3]: ...
 @overload
 def first_success(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
 ) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
 @overload
 def first_success(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
 ) -> Program[A1 | A2 | A3 | A4, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
 ) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4]]: ...
 @overload
 def first_success(
@@ -262,12 +175,7 @@ def first_success(
 ) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4], F1 | F2 | F3 | F4]: ...
 @overload
 def first_success(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    t: Program[A5],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
@@ -299,7 +207,7 @@ def first_success(
     A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
 ]: ...
 @overload
-def first_success(*programs: Program[A, E, F]) -> Program[A, BranchesFailed[E], F]: ...
+def first_success(*programs: Program[A1, E1, F1]) -> Program[A1, BranchesFailed[E1], F1]: ...
 def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFailed[Any], Any]:
     """Run programs concurrently and return the first successful result.
 

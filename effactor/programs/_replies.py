@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
 from returns.maybe import Maybe, Some
 from typing_extensions import TypeVar, override
 
+import effactor.programs._structure as structure
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._operation import Operation, R_co, a_ref, check_options
-from effactor.programs._program import E_co, Program
+from effactor.programs._typevars import E2, E, E_co, M
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -20,11 +21,8 @@ if TYPE_CHECKING:
     from effactor.actors._message import Query
     from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
+    from effactor.programs._program import Program
 
-B = TypeVar("B")
-E = TypeVar("E")
-E2 = TypeVar("E2")
-M = TypeVar("M")
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
@@ -33,6 +31,7 @@ CREDITS = 16
 
 
 @final
+@structure.slotted
 class AskStream(Operation[R_co, E_co]):
     """Send a message to an actor, and return the `Replies` of its handler.
 
@@ -46,50 +45,33 @@ class AskStream(Operation[R_co, E_co]):
         options: Headers, priority and the like, or None.
     """
 
-    __slots__ = ("credits", "message", "options", "ref", "time_limit")
-
-    def __init__(
-        self,
-        ref: ActorRef[Any],
-        message: Any,
-        time_limit: float | None,
-        ahead: int,
-        options: SendOptions | None,
-    ) -> None:
-        """Keep all; *time_limit* is in seconds."""
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
-        self.time_limit: float | None = time_limit
-        self.credits: int = ahead
-        self.options: SendOptions | None = options
+    ref: ActorRef[Any]
+    message: Any
+    time_limit: float | None
+    credits: int
+    options: SendOptions | None
 
     @override
     def describe(self) -> str:
         return f"ask {self.ref.path} {quoted(self.message)} for a stream"
 
 
-@final
+@structure.slotted
 class NextReply(Operation[R_co, E_co]):
     """Wait for the next item of a stream of replies."""
 
-    __slots__ = ("replies",)
-
-    def __init__(self, replies: Replies[Any, Any]) -> None:
-        self.replies: Replies[Any, Any] = replies
+    replies: Replies[Any, Any]
 
     @override
     def describe(self) -> str:
         return f"next item of {quoted(self.replies)}"
 
 
-@final
+@structure.slotted
 class CloseReplies(Operation[None]):
     """Close a stream of replies."""
 
-    __slots__ = ("replies",)
-
-    def __init__(self, replies: Replies[Any, Any]) -> None:
-        self.replies: Replies[Any, Any] = replies
+    replies: Replies[Any, Any]
 
     @override
     def describe(self) -> str:
@@ -146,12 +128,10 @@ class Replies(Generic[T_co, E_co]):
             A program that returns the number of items.
         """
         items = 0
-        while True:
-            item = yield from self.next()
-            if not isinstance(item, Some):
-                return items
+        while isinstance(item := (yield from self.next()), Some):
             yield from function(item.unwrap())
             items += 1
+        return items
 
     @program
     def to_list(self) -> Do[list[T_co], AskFailed | E_co]:
@@ -161,11 +141,9 @@ class Replies(Generic[T_co, E_co]):
             A program that returns the list.
         """
         items: list[T_co] = []
-        while True:
-            item = yield from self.next()
-            if not isinstance(item, Some):
-                return items
+        while isinstance(item := (yield from self.next()), Some):
             items.append(item.unwrap())
+        return items
 
     @override
     def __repr__(self) -> str:

@@ -6,59 +6,43 @@ failure, defect and interrupt, and cannot be interrupted.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Never, final, overload
+from typing import TYPE_CHECKING, Any, Never, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import A_co, Composite, E_co, F_co, FlatMap, Program, Pure
+from effactor.programs._program import Composite, FlatMap, Program, Pure
+from effactor.programs._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-A = TypeVar("A")
-B = TypeVar("B")
-E = TypeVar("E")
-E2 = TypeVar("E2")
-F = TypeVar("F")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
 
-
-@final
+@structure.slotted
 class Ensure(Program[A_co, E_co, F_co]):
     """Run *source*, then *finalizer*, however the source ended."""
 
-    __slots__ = ("finalizer", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.finalizer: Program[Any, Any, Any] = finalizer
+    source: Program[Any, Any, Any]
+    finalizer: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class OnInterrupt(Program[A_co, E_co, F_co]):
     """Run *source*, and *finalizer* only if the source is interrupted."""
 
-    __slots__ = ("finalizer", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], finalizer: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.finalizer: Program[Any, Any, Any] = finalizer
+    source: Program[Any, Any, Any]
+    finalizer: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class Uninterruptible(Program[A_co, E_co, F_co]):
     """Run *source*. An interrupt takes effect only after its end."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
+    source: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class Bracket(Program[A_co, E_co, F_co]):
     """Run *acquire*, then *use* with its result, then always *release*.
 
@@ -66,42 +50,25 @@ class Bracket(Program[A_co, E_co, F_co]):
     returned, *release* always runs. This requires an *acquire* of one operation.
     """
 
-    __slots__ = ("acquire", "interruptible", "release", "use")
-
-    def __init__(
-        self,
-        acquire: Program[Any, Any, Any],
-        use: Callable[[Any], Program[Any, Any, Any]],
-        release: Callable[[Any], Program[Any, Any, Any]],
-        interruptible: bool = False,  # noqa: FBT001, FBT002 - a node's field
-    ) -> None:
-        self.acquire: Program[Any, Any, Any] = acquire
-        self.use: Callable[[Any], Program[Any, Any, Any]] = use
-        self.release: Callable[[Any], Program[Any, Any, Any]] = release
-        self.interruptible: bool = interruptible
+    acquire: Program[Any, Any, Any]
+    use: Callable[[Any], Program[Any, Any, Any]]
+    release: Callable[[Any], Program[Any, Any, Any]]
+    interruptible: bool = False
 
 
-@final
+@structure.slotted
 class Scoped(Program[A_co, E_co, F_co]):
     """Run *source* in a scope of its own."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Program[Any, Any, Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
+    source: Program[Any, Any, Any]
 
 
-@final
+@structure.slotted
 class AcquireRelease(Composite[A_co, E_co, F_co]):
     """Run *acquire*, and run *release* with its result when the scope ends."""
 
-    __slots__ = ("acquire", "release")
-
-    def __init__(
-        self, acquire: Program[Any, Any, Any], release: Callable[[Any], Program[Any, Any, Any]]
-    ) -> None:
-        self.acquire: Program[Any, Any, Any] = acquire
-        self.release: Callable[[Any], Program[Any, Any, Any]] = release
+    acquire: Program[Any, Any, Any]
+    release: Callable[[Any], Program[Any, Any, Any]]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
@@ -109,28 +76,23 @@ class AcquireRelease(Composite[A_co, E_co, F_co]):
         return Uninterruptible(FlatMap(self.acquire, Releasing(self.release)))
 
 
+@structure.slotted
 class Releasing(structure.FunctionValue):
     """The function that leaves the release of its argument to the scope."""
 
-    __slots__ = ("release",)
-
-    def __init__(self, release: Callable[[Any], Program[Any, Any, Any]]) -> None:
-        self.release: Callable[[Any], Program[Any, Any, Any]] = release
+    release: Callable[[Any], Program[Any, Any, Any]]
 
     def __call__(self, resource: Any) -> Program[Any, Any, Any]:
         """Return the program for this resource."""
         return Finalize(resource, FlatMap(Pure(resource), self.release))
 
 
-@final
+@structure.slotted
 class Finalize(InternalOperation[A_co]):
     """Register *finalizer* to run when the scope ends, and return *value*."""
 
-    __slots__ = ("finalizer", "value")
-
-    def __init__(self, value: Any, finalizer: Program[Any, Any, Any]) -> None:
-        self.value: Any = value
-        self.finalizer: Program[Any, Any, Any] = finalizer
+    value: Any
+    finalizer: Program[Any, Any, Any]
 
     @override
     def describe(self) -> str:
@@ -142,15 +104,11 @@ class Finalize(InternalOperation[A_co]):
 # overlap where nothing fails and nothing is performed; the first has taken that.
 @overload
 def bracket(
-    acquire: Program[A],
-    use: Callable[[A], Program[B]],
-    release: Callable[[A], Program[Any]],
+    acquire: Program[A], use: Callable[[A], Program[B]], release: Callable[[A], Program[Any]]
 ) -> Program[B]: ...
 @overload
 def bracket(  # type: ignore[overload-overlap]
-    acquire: Program[A, E],
-    use: Callable[[A], Program[B, E2]],
-    release: Callable[[A], Program[Any]],
+    acquire: Program[A, E], use: Callable[[A], Program[B, E2]], release: Callable[[A], Program[Any]]
 ) -> Program[B, E | E2]: ...
 @overload
 def bracket(

@@ -1,30 +1,21 @@
 """Programs in time: `retry`, `repeat`, `every`, `delayed`, `timeout` and `deadline`.
 
-Each is a node that expands to a program with the operations `Sleep`, and `Now` and `Random` if the
-schedule needs them. The state of a schedule belongs to one run of the node.
+The engine runs time limits itself. The other nodes expand to a program with the operations `Sleep`,
+and `Now` and `Random` if the schedule needs them. The state of a schedule belongs to one run.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Never, final
+from typing import TYPE_CHECKING, Any, Never
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count, number
 from effactor.programs._environment import Now, Random, Sleep
-from effactor.programs._program import (
-    A_co,
-    Always,
-    Composite,
-    E_co,
-    F_co,
-    Fail,
-    FlatMap,
-    Lash,
-    Program,
-    Pure,
-)
+from effactor.programs._program import Always, Composite, Fail, FlatMap, Lash, Program, Pure
+from effactor.programs._typevars import A_co, E, E_co, F, F_co
+from effactor.schedules._basic import SHORTEST, fixed, recurs
 from effactor.schedules._schedule import a_schedule
 
 if TYPE_CHECKING:
@@ -33,72 +24,56 @@ if TYPE_CHECKING:
 
     from effactor.schedules._schedule import Schedule
 
-E = TypeVar("E")
-F = TypeVar("F")
 
-
-@final
+@structure.slotted
 class Retry(Composite[A_co, E_co, F_co]):
     """Run *source*, and run it again after a failure until *schedule* ends."""
 
-    __slots__ = ("schedule", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], schedule: Schedule[Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.schedule: Schedule[Any] = schedule
+    source: Program[Any, Any, Any]
+    schedule: Schedule[Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         return _Rounds(self.schedule, lambda ended: Lash(self.source, ended), Fail).begin()
 
 
-@final
+@structure.slotted
 class Repeat(Composite[A_co, E_co, F_co]):
     """Run *source*, and run it again after each result until *schedule* ends."""
 
-    __slots__ = ("schedule", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], schedule: Schedule[Any]) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.schedule: Schedule[Any] = schedule
+    source: Program[Any, Any, Any]
+    schedule: Schedule[Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         return _Rounds(self.schedule, lambda ended: FlatMap(self.source, ended), Pure).begin()
 
 
-@final
+@structure.slotted
 class Delayed(Composite[A_co, E_co, F_co]):
     """Run *source* after some *seconds*."""
 
-    __slots__ = ("seconds", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.seconds: float = seconds
+    source: Program[Any, Any, Any]
+    seconds: float
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         return _after(self.seconds, self.source)
 
 
-@final
+@structure.slotted
 class Every(Composite[Never, E_co, F_co]):
     """Run *source* now and then every *seconds*, without an end."""
 
-    __slots__ = ("seconds", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.seconds: float = seconds
+    source: Program[Any, Any, Any]
+    seconds: float
 
     @override
     def expand(self) -> Program[Never, E_co, F_co]:
-        from effactor.schedules._basic import fixed
-
         return Repeat(self.source, fixed(self.seconds))
 
 
+@structure.slotted
 class _Rounds:
     """One run of a schedule: rounds, each of which makes the next.
 
@@ -106,31 +81,16 @@ class _Rounds:
     of a round is left on the stack or the heap when the next begins.
     """
 
-    __slots__ = ("_last", "_needs_chance", "_needs_time", "_round", "_schedule")
-
-    def __init__(
-        self,
-        schedule: Schedule[Any],
-        one: Callable[[Callable[[Any], Program[Any, Any, Any]]], Program[Any, Any, Any]],
-        last: Callable[[Any], Program[Any, Any, Any]],
-    ) -> None:
-        """Prepare.
-
-        Args:
-            one: Makes the program of one round, which calls the function it is given
-                with what the schedule is to see.
-        """
-        self._schedule: Schedule[Any] = schedule
-        self._round: Callable[..., Program[Any, Any, Any]] = one
-        self._last: Callable[[Any], Program[Any, Any, Any]] = last
-        self._needs_time: bool = schedule.needs_time
-        self._needs_chance: bool = schedule.needs_chance
+    schedule: Schedule[Any]
+    # Makes the program of one round, which calls its argument with what the schedule is to see.
+    one: Callable[[Callable[[Any], Program[Any, Any, Any]]], Program[Any, Any, Any]]
+    last: Callable[[Any], Program[Any, Any, Any]]
 
     def begin(self) -> Program[Any, Any, Any]:
         """Note the time and run the first round."""
-        if not self._needs_time:
-            return self._run(self._schedule.begin(), 0.0, 0.0, None)
-        return FlatMap(Now(), lambda now: self._run(self._schedule.begin(), 0.0, 0.0, now))
+        if not self.schedule.needs_time:
+            return self._run(self.schedule.begin(), 0.0, 0.0, None)
+        return FlatMap(Now(), lambda now: self._run(self.schedule.begin(), 0.0, 0.0, now))
 
     def _run(
         self, state: Any, elapsed: float, delay: float, asked: datetime | None
@@ -147,21 +107,21 @@ class _Rounds:
             passed = max(delay, (now - asked).total_seconds()) if asked else delay
             return self._draw(state, given, elapsed + passed, now)
 
-        return self._round(ended)
+        return self.one(ended)
 
     def _draw(
         self, state: Any, given: Any, elapsed: float, now: datetime | None
     ) -> Program[Any, Any, Any]:
-        if not self._needs_chance:
+        if not self.schedule.needs_chance:
             return self._ask(state, given, elapsed, now, 0.0)
         return FlatMap(Random(), lambda chance: self._ask(state, given, elapsed, now, chance))
 
     def _ask(
         self, state: Any, given: Any, elapsed: float, now: datetime | None, chance: float
     ) -> Program[Any, Any, Any]:
-        decision = self._schedule.decide(state, given, elapsed, chance)
+        decision = self.schedule.decide(state, given, elapsed, chance)
         if decision is None:
-            return self._last(given)
+            return self.last(given)
         delay, following = decision
         return _after(delay, self._run(following, elapsed, delay, now))
 
@@ -173,8 +133,6 @@ def _after(delay: float, program: Program[Any, Any, Any]) -> Program[Any, Any, A
 def checked_schedule(where: str, schedule: Any, argument: str = "schedule") -> Schedule[Any]:
     """Return *schedule* if it is one, and `recurs(n)` for a number."""
     if isinstance(schedule, int) and not isinstance(schedule, bool):
-        from effactor.schedules._basic import recurs
-
         return recurs(count(where, argument, schedule, 0))
     return a_schedule(where, argument, schedule, "a Schedule or a number of repetitions")
 
@@ -194,29 +152,21 @@ def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
     Raises:
         ValueError: If *seconds* is below a microsecond or not finite.
     """
-    from effactor.schedules._basic import SHORTEST
-
     source = structure.a_program("every", "program", program)
     return Every(source, number("every", "seconds", seconds, least=SHORTEST))
 
 
-@final
+@structure.slotted
 class TimedOut(Program[A_co, E_co, F_co]):
     """Run *source*; after *seconds* interrupt it and fail with `Timeout`."""
 
-    __slots__ = ("seconds", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.seconds: float = seconds
+    source: Program[Any, Any, Any]
+    seconds: float
 
 
-@final
+@structure.slotted
 class Deadline(Program[A_co, E_co, F_co]):
     """Like `TimedOut`, but the time limit also applies to asks in forks of *source*."""
 
-    __slots__ = ("seconds", "source")
-
-    def __init__(self, source: Program[Any, Any, Any], seconds: float) -> None:
-        self.source: Program[Any, Any, Any] = source
-        self.seconds: float = seconds
+    source: Program[Any, Any, Any]
+    seconds: float

@@ -11,13 +11,13 @@ known to mypy with that plugin, and to nothing else.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Generic, Never
+from typing import TYPE_CHECKING, Any, Generic
 
 from returns.interfaces.specific.result import ResultLikeN
 from returns.primitives.hkt import SupportsKindN
-from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
+from effactor.programs._typevars import A, A_co, E, E_co, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,12 +25,6 @@ if TYPE_CHECKING:
     from returns.result import Result
 
     from effactor.programs._program import Program
-
-A = TypeVar("A")
-E = TypeVar("E")
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
 
 class Container:
@@ -79,13 +73,11 @@ class Applied(structure.FunctionValue):
         return self.container.map(Argument(answer))
 
 
+@structure.slotted
 class Argument(structure.FunctionValue):
     """The function that calls a function with *value*."""
 
-    __slots__ = ("value",)
-
-    def __init__(self, value: Any) -> None:
-        self.value: Any = value
+    value: Any
 
     def __call__(self, function: Callable[[Any], Any]) -> Any:
         """Return what the function returns."""

@@ -1,6 +1,6 @@
 """Operations on messages: ask, tell, send later, stash, and change the handlers.
 
-The names come from Akka.
+The names `stash` and `become` come from Akka.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from effactor._arguments import number, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._behavior_builder import check_become, names_of
 from effactor.programs._operation import Operation, R_co, a_ref, check_options, is_callable
-from effactor.programs._program import A_co, E_co, Program
+from effactor.programs._typevars import A_co, E, E_co, M, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,15 +25,14 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.agents._task import Assignment, Task, TaskResult
     from effactor.errors import AskFailed
+    from effactor.programs._program import Program
 
-E = TypeVar("E")
 In = TypeVar("In")
-M = TypeVar("M")
 Out = TypeVar("Out")
-R = TypeVar("R")
 
 
 @final
+@structure.slotted
 class Ask(Operation[R_co, E_co]):
     """Send a message to an actor and return its reply.
 
@@ -47,20 +46,10 @@ class Ask(Operation[R_co, E_co]):
     """
 
     # Not "timeout", which is a method of every program.
-    __slots__ = ("message", "options", "ref", "time_limit")
-
-    def __init__(
-        self,
-        ref: ActorRef[Any],
-        message: Any,
-        time_limit: float | None,
-        options: SendOptions | None = None,
-    ) -> None:
-        """Keep all; *time_limit* is in seconds."""
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
-        self.time_limit: float | None = time_limit
-        self.options: SendOptions | None = options
+    ref: ActorRef[Any]
+    message: Any
+    time_limit: float | None
+    options: SendOptions | None = None
 
     @override
     def describe(self) -> str:
@@ -68,6 +57,7 @@ class Ask(Operation[R_co, E_co]):
 
 
 @final
+@structure.slotted
 class AskEphemeral(Operation[R_co, E_co]):
     """Start an actor for one message, return its reply, and end when the actor has stopped.
 
@@ -81,22 +71,11 @@ class AskEphemeral(Operation[R_co, E_co]):
         name: The actor's name, or None for a generated name.
     """
 
-    __slots__ = ("actor", "message", "name", "options", "time_limit")
-
-    def __init__(
-        self,
-        actor: Callable[[], Actor[Any]],
-        message: Any,
-        time_limit: float | None,
-        options: SendOptions | None = None,
-        name: str | None = None,
-    ) -> None:
-        """Keep all; *time_limit*, in seconds, is for its start and the reply together."""
-        self.actor: Callable[[], Actor[Any]] = actor
-        self.message: Any = message
-        self.time_limit: float | None = time_limit
-        self.options: SendOptions | None = options
-        self.name: str | None = name
+    actor: Callable[[], Actor[Any]]
+    message: Any
+    time_limit: float | None
+    options: SendOptions | None = None
+    name: str | None = None
 
     @override
     def describe(self) -> str:
@@ -104,6 +83,7 @@ class AskEphemeral(Operation[R_co, E_co]):
 
 
 @final
+@structure.slotted
 class Tell(Operation[None]):
     """Send a message to an actor.
 
@@ -115,14 +95,9 @@ class Tell(Operation[None]):
         options: Headers, priority and the like, or None.
     """
 
-    __slots__ = ("message", "options", "ref")
-
-    def __init__(
-        self, ref: ActorRef[Any], message: Any, options: SendOptions | None = None
-    ) -> None:
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
-        self.options: SendOptions | None = options
+    ref: ActorRef[Any]
+    message: Any
+    options: SendOptions | None = None
 
     @override
     def describe(self) -> str:
@@ -161,11 +136,7 @@ def free_ask(
 
 
 def free_ask(
-    target: Any,
-    message: Any,
-    *,
-    timeout: float | None = None,
-    options: SendOptions | None = None,
+    target: Any, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
 ) -> Program[Any, Any]:
     """Send a message to an actor and return its reply.
 
@@ -258,31 +229,24 @@ class Timer:
         )
 
 
-@final
+@structure.slotted
 class ScheduleOnce(Operation[A_co]):
     """Send a message to an actor after a delay, and return the `Timer`."""
 
-    __slots__ = ("delay", "message", "ref")
-
-    def __init__(self, delay: float, ref: ActorRef[Any], message: Any) -> None:
-        """Keep all three; *delay* is in seconds."""
-        self.delay: float = delay
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
+    delay: float
+    ref: ActorRef[Any]
+    message: Any
 
     @override
     def describe(self) -> str:
         return f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
 
 
-@final
+@structure.slotted
 class CancelTimer(Operation[A_co]):
     """Cancel a timer, and return whether it was active."""
 
-    __slots__ = ("timer",)
-
-    def __init__(self, timer: Timer) -> None:
-        self.timer: Timer = timer
+    timer: Timer
 
     @override
     def describe(self) -> str:
@@ -318,10 +282,6 @@ class Stash(Operation[None]):
 
     __slots__ = ()
 
-    @override
-    def describe(self) -> str:
-        return "stash"
-
 
 @final
 class UnstashAll(Operation[A_co]):
@@ -329,19 +289,12 @@ class UnstashAll(Operation[A_co]):
 
     __slots__ = ()
 
-    @override
-    def describe(self) -> str:
-        return "unstash all"
 
-
-@final
+@structure.slotted
 class Become(Operation[A_co]):
     """Replace the actor's handlers."""
 
-    __slots__ = ("handlers",)
-
-    def __init__(self, handlers: tuple[Callable[[Any], Any], ...]) -> None:
-        self.handlers: tuple[Callable[[Any], Any], ...] = handlers
+    handlers: tuple[Callable[[Any], Any], ...]
 
     @override
     def describe(self) -> str:
@@ -353,10 +306,6 @@ class Unbecome(Operation[A_co]):
     """Restore the handlers of the actor's class."""
 
     __slots__ = ()
-
-    @override
-    def describe(self) -> str:
-        return "unbecome"
 
 
 def stash() -> Program[Any]:

@@ -79,16 +79,14 @@ class AbstractClass(Protocol[S_co]):
         ...
 
 
+@structure.slotted
 class Provided(Shared):
     """The handler of `Needs` that has these *offers*: pairs of class and implementation.
 
     The class is None where the implementation may stand for all that it is.
     """
 
-    __slots__ = ("offers",)
-
-    def __init__(self, offers: tuple[tuple[type[Any] | None, Any], ...]) -> None:
-        self.offers: tuple[tuple[type[Any] | None, Any], ...] = offers
+    offers: tuple[tuple[type[Any] | None, Any], ...]
 
     @override
     def __call__(self, effect: Needs[Any]) -> Any:

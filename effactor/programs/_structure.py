@@ -1,15 +1,35 @@
-"""Repr, equality, hash and pickling of programs, without recursion.
+"""The structure of programs: how nodes are declared, compared, hashed, pickled and written.
 
-A program may be a million nodes deep; Python's own recursive protocols would
-overflow the stack. Everything here walks with an explicit stack. The checks of arguments
-that must be programs or functions are here, too.
+A node is a `Program`, or a `FunctionValue` that a program holds. Its fields are its slots. The
+checks of arguments that must be programs or functions are here, too.
+
+Invariants:
+
+* Nothing recurses along a chain of nodes. A program may be a million nodes deep, so each walk has
+  a stack of its own. Only `render` recurses, and it stops at a fixed depth.
+* A node may stand in many places. It is hashed and pickled once, and a pair of nodes is compared
+  once: `p = zip_(p, p)`, thirty times, has 31 nodes and a billion paths.
+* Plain tuples and dicts of keywords are opened, because arguments hold programs in them. Any other
+  value is the user's own, and is compared, hashed and pickled as Python does it.
+* Nodes do not change after `__init__`. Nothing enforces this.
+
+Rejected:
+
+* Frozen dataclasses. They take three times as long to create, and every step creates nodes.
+* Plain dataclasses. Their `==`, `repr` and pickling recurse; and traces and codecs treat a
+  dataclass as the user's data. `slotted` generates only the slots and `__init__`.
+* A metaclass for the slots. It would slow down `isinstance(value, Program)`.
+* Importing `Program`. It needs this module to be defined, so it registers with `node_base`.
 """
 
 from __future__ import annotations
 
 import functools
-from types import CoroutineType
-from typing import TYPE_CHECKING, Any, TypeGuard
+import inspect
+import re
+import sys
+from types import CodeType, CoroutineType
+from typing import TYPE_CHECKING, Any, TypeGuard, cast, dataclass_transform
 
 from typing_extensions import TypeIs, TypeVar, override
 
@@ -29,10 +49,30 @@ _REPR_NODES = 60
 _base: list[type[Any]] = []
 
 
-def node_base(cls: P) -> P:
+def node_base(cls: type[Any]) -> None:
     """Name the class of programs; structure cannot import it without a circle."""
     _base.append(cls)
-    return cls
+
+
+@dataclass_transform(eq_default=False)
+def slotted(cls: P) -> P:
+    """Give a class a slot and a parameter of `__init__` for each annotated field."""
+    body = {name: v for name, v in vars(cls).items() if name not in {"__dict__", "__weakref__"}}
+    annotations = inspect.get_annotations(cls)
+    names = tuple(annotations)
+    exec(_init_code(names), vars(sys.modules[cls.__module__]), body)  # noqa: S102 - as dataclasses do
+    init = body["__init__"]
+    init.__qualname__ = f"{cls.__qualname__}.__init__"
+    init.__annotations__ = {**annotations, "return": None}
+    init.__defaults__ = tuple(body.pop(name) for name in names if name in body) or None
+    body["__slots__"] = tuple(sorted(names))  # digests list the fields in this order
+    return cast("P", type(cls.__name__, cls.__bases__, body))  # slots need a new class
+
+
+@functools.cache
+def _init_code(names: tuple[str, ...]) -> CodeType:
+    stores = "".join(f"\n    self.{name} = {name}" for name in names)
+    return compile(f"def __init__(self, {', '.join(names)}):{stores}", "<node>", "exec")
 
 
 def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:
@@ -59,11 +99,7 @@ def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
 
 
 def a_function(where: str, argument: str, value: Any, result: str) -> None:
-    """Check that a value is callable.
-
-    Args:
-        result: What it must return, in words.
-    """
+    """Check that a value is callable; *result* says in words what it must return."""
     if is_program(value) or not callable(value):
         raise TypeError(
             f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}"
@@ -125,18 +161,11 @@ def _is_keywords(value: object) -> TypeGuard[dict[str, Any]]:
 # Remembered, because most of the classes above a node are interfaces without fields.
 @functools.cache
 def _slots(cls: type[Any]) -> tuple[str, ...]:
-    names: list[str] = []
-    for base in reversed(cls.__mro__):
-        names.extend(base.__dict__.get("__slots__", ()))
-    return tuple(sorted(names))
+    return tuple(sorted(name for base in cls.__mro__ for name in vars(base).get("__slots__", ())))
 
 
 def fields(node: object) -> tuple[tuple[str, Any], ...]:
-    """List a node's fields in a fixed order.
-
-    Returns:
-        Pairs of name and value, sorted by name.
-    """
+    """List a node's fields as pairs of name and value, sorted by name."""
     cls: Any = type(node)  # `Any`, because to mypy a class is not hashable
     return tuple((name, getattr(node, name)) for name in _slots(cls))
 
@@ -250,13 +279,11 @@ def flatten(root: object) -> list[tuple[Any, ...]]:
     return entries
 
 
+@slotted
 class Child:
     """Stands for the node at *index* of a flattened tree."""
 
-    __slots__ = ("index",)
-
-    def __init__(self, index: int) -> None:
-        self.index: int = index
+    index: int
 
 
 def _with_children(value: Any, index: dict[int, int]) -> Any:
@@ -295,6 +322,12 @@ def rebuild(entries: list[tuple[Any, ...]]) -> object:
     return nodes[-1]
 
 
+@functools.cache
+def in_words(cls: type[Any]) -> str:
+    """Return the name of a class in lower case words: `unstash all`."""
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", cls.__name__).lower()
+
+
 def function_name(function: Any) -> str:
     """Return the name of a function, for texts."""
     name = getattr(function, "__qualname__", None)
@@ -308,11 +341,7 @@ _UNSAID: list[Any] = [None]
 
 
 def unsaid(value: object) -> None:
-    """Leave a value of the fields `options` and `props` out of every text.
-
-    Args:
-        value: The value; the module that defines it calls this.
-    """
+    """Leave a value of the fields `options` and `props` out of every text."""
     _UNSAID.append(value)
 
 

@@ -4,103 +4,51 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, overload
 
-from typing_extensions import TypeVar
-
 from effactor.programs._parallel import Zip, check_programs
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5  # noqa: TC001
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program
-
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
-A1 = TypeVar("A1")
-A2 = TypeVar("A2")
-A3 = TypeVar("A3")
-A4 = TypeVar("A4")
-A5 = TypeVar("A5")
-E1 = TypeVar("E1")
-E2 = TypeVar("E2")
-E3 = TypeVar("E3")
-E4 = TypeVar("E4")
-E5 = TypeVar("E5")
-F1 = TypeVar("F1")
-F2 = TypeVar("F2")
-F3 = TypeVar("F3")
-F4 = TypeVar("F4")
-F5 = TypeVar("F5")
 
 
 # For each number of programs up to five there are four overloads: see `race`.
 @overload
 def zip_(p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
 @overload
-def zip_(
-    p: Program[A1],
-    q: Program[A2],
-    /,
-) -> Program[tuple[A1, A2]]: ...
+def zip_(p: Program[A1], q: Program[A2], /) -> Program[tuple[A1, A2]]: ...
 @overload
 def zip_(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], /
 ) -> Program[tuple[A1, A2], E1 | E2]: ...
 @overload
 def zip_(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
 ) -> Program[tuple[A1, A2], Never, F1 | F2]: ...
 @overload
 def zip_(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
 ) -> Program[tuple[A1, A2], E1 | E2, F1 | F2]: ...
 @overload
-def zip_(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    /,
-) -> Program[tuple[A1, A2, A3]]: ...
+def zip_(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[tuple[A1, A2, A3]]: ...
 @overload
 def zip_(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
 ) -> Program[tuple[A1, A2, A3], E1 | E2 | E3]: ...
 @overload
 def zip_(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    /,
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
 ) -> Program[tuple[A1, A2, A3], Never, F1 | F2 | F3]: ...
 @overload
 def zip_(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    /,
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
 ) -> Program[tuple[A1, A2, A3], E1 | E2 | E3, F1 | F2 | F3]: ...
 @overload
 def zip_(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
 ) -> Program[tuple[A1, A2, A3, A4]]: ...
 @overload
 def zip_(  # type: ignore[overload-overlap]
-    p: Program[A1, E1],
-    q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    /,
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
 ) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4]: ...
 @overload
 def zip_(
@@ -120,12 +68,7 @@ def zip_(
 ) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
 @overload
 def zip_(
-    p: Program[A1],
-    q: Program[A2],
-    r: Program[A3],
-    s: Program[A4],
-    t: Program[A5],
-    /,
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[tuple[A1, A2, A3, A4, A5]]: ...
 @overload
 def zip_(  # type: ignore[overload-overlap]
@@ -155,7 +98,7 @@ def zip_(
     /,
 ) -> Program[tuple[A1, A2, A3, A4, A5], E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def zip_(*programs: Program[A, E, F]) -> Program[tuple[A, ...], E, F]: ...
+def zip_(*programs: Program[A1, E1, F1]) -> Program[tuple[A1, ...], E1, F1]: ...
 def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any]:
     """Run programs concurrently and return the tuple of their results.
 

@@ -9,7 +9,8 @@ A schedule returns the next delay, or ends::
 
 * `recurs`: a maximum number of retries or repetitions
 * `spaced`, `fixed` and `exponential`: delays between the runs
-* `every`: runs a program periodically
+
+`effactor.programs.every` runs a program periodically.
 """
 
 from effactor.schedules._basic import exponential, fixed, recurs, spaced

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Combined(Schedule[Any]):
-    """Base of schedules made of several.
+    """Base of schedules made of others.
 
     Attributes:
-        parts: The schedules, at least two, none of this very class.
+        parts: The schedules. Those of `&`, `|` and `then` are never of this very class.
     """
 
     parts: tuple[Schedule[Any], ...]
@@ -157,21 +157,10 @@ def combined(
 
 
 @dataclass(frozen=True, slots=True)
-class While(Schedule[Any]):
-    """Like *source*, but it ends when *predicate* returns false."""
+class While(Combined):
+    """Like its one part, but it ends when *predicate* returns false."""
 
-    source: Schedule[Any]
     predicate: Callable[[Any], bool]
-
-    @property
-    @override
-    def needs_time(self) -> bool:
-        return self.source.needs_time
-
-    @property
-    @override
-    def needs_chance(self) -> bool:
-        return self.source.needs_chance
 
     @property
     @override
@@ -180,25 +169,24 @@ class While(Schedule[Any]):
 
     @override
     def begin(self) -> Any:
-        return self.source.begin()
+        return self.parts[0].begin()
 
     @override
     def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
         if not self.predicate(given):
             return None
-        return self.source.decide(state, given, elapsed, chance)
+        return self.parts[0].decide(state, given, elapsed, chance)
 
     @override
     def __repr__(self) -> str:
         name = getattr(self.predicate, "__qualname__", None) or repr(self.predicate)
-        return f"{called_on(self.source)}.while_({name.replace('<locals>.', '')})"
+        return f"{called_on(self.parts[0])}.while_({name.replace('<locals>.', '')})"
 
 
 @dataclass(frozen=True, slots=True)
-class UpTo(Schedule[Any]):
-    """Like *source*, but no run starts later than *seconds* after the start."""
+class UpTo(Combined):
+    """Like its one part, but no run starts later than *seconds* after the start."""
 
-    source: Schedule[Any]
     seconds: float
 
     @property
@@ -206,23 +194,13 @@ class UpTo(Schedule[Any]):
     def needs_time(self) -> bool:
         return True
 
-    @property
-    @override
-    def needs_chance(self) -> bool:
-        return self.source.needs_chance
-
-    @property
-    @override
-    def needs_input(self) -> bool:
-        return self.source.needs_input
-
     @override
     def begin(self) -> Any:
-        return self.source.begin()
+        return self.parts[0].begin()
 
     @override
     def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
-        decision = self.source.decide(state, given, elapsed, chance)
+        decision = self.parts[0].decide(state, given, elapsed, chance)
         if decision is None:
             return None
         begins = elapsed + decision.delay
@@ -232,4 +210,4 @@ class UpTo(Schedule[Any]):
 
     @override
     def __repr__(self) -> str:
-        return f"{called_on(self.source)}.up_to({self.seconds!r})"
+        return f"{called_on(self.parts[0])}.up_to({self.seconds!r})"

@@ -8,19 +8,20 @@ be listed without waiting.
 from __future__ import annotations
 
 import inspect
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, overload
+from collections.abc import Callable, Iterable
+from itertools import repeat
+from typing import Any, Final, Generic, NamedTuple, overload
 
 from typing_extensions import TypeVar
 
-import effactor.schedules._listing as listing
-from effactor._arguments import number
+from effactor._arguments import count, number
 from effactor._quoting import quoted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 In_contra = TypeVar("In_contra", contravariant=True)
 In = TypeVar("In")
+
+MOST: Final = 1000
+"""Delays that are listed without a limit."""
 
 
 class Decision(NamedTuple):
@@ -112,7 +113,7 @@ class Schedule(Generic[In_contra]):
         return combined(Both, self, other, "&")
 
     def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
-        """Type `other & self`for type checkers."""
+        """Type `other & self` for type checkers."""
         return a_schedule("&", "the left side", other) & self
 
     @overload
@@ -126,7 +127,7 @@ class Schedule(Generic[In_contra]):
         return combined(Either, self, other, "|")
 
     def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
-        """Type `other | self`for type checkers."""
+        """Type `other | self` for type checkers."""
         return a_schedule("|", "the left side", other) | self
 
     @overload
@@ -174,7 +175,7 @@ class Schedule(Generic[In_contra]):
             )
         from effactor.schedules._combining import While
 
-        return While(self, predicate)
+        return While((self,), predicate)
 
     def up_to(self, seconds: float) -> Schedule[In_contra]:
         """Continue only if the next run starts at most *seconds* after the start of the first run.
@@ -190,7 +191,7 @@ class Schedule(Generic[In_contra]):
         """
         from effactor.schedules._combining import UpTo
 
-        return UpTo(self, number("up_to", "seconds", seconds))
+        return UpTo((self,), number("up_to", "seconds", seconds))
 
     # ------------------------------------------------------------ to look at
 
@@ -220,7 +221,37 @@ class Schedule(Generic[In_contra]):
             ValueError: If there are too many delays, if *inputs* or *chance* are missing, or if a
                 number is out of range.
         """
-        return listing.delays(self, limit, inputs=inputs, chance=chance, durations=durations)
+        if limit is not None:
+            count("delays", "limit", limit, 0)
+        if inputs is None and self.needs_input:
+            raise ValueError(f"delays: {self!r} depends on its inputs: set inputs=[...]")
+        if chance is None and self.needs_chance:
+            raise ValueError(f"delays: {self!r} has a jitter: set chance=0.5, or a list of numbers")
+        listed: list[float] = []
+        state, elapsed = self.begin(), 0.0
+        seen: Iterable[Any] = repeat(None) if inputs is None else inputs
+        rounds = zip(
+            repeat(None) if limit is None else range(limit),
+            seen,
+            _each("chance", 0.0 if chance is None else chance),
+            _each("durations", durations),
+            strict=False,
+        )
+        for _, given, chance_now, duration in rounds:
+            drawn = number("delays", "chance", chance_now, kind="number", most=1)
+            elapsed += number("delays", "durations", duration)
+            decision = self.decide(state, given, elapsed, drawn)
+            if decision is None:
+                break
+            if limit is None and len(listed) == MOST:
+                raise ValueError(
+                    f"delays: {self!r} has more than {MOST} delays: limit the number, "
+                    "as in delays(10)"
+                )
+            listed.append(decision.delay)
+            elapsed += decision.delay
+            state = decision.state
+        return listed
 
     def __bool__(self) -> bool:
         """Raise TypeError, because `a and b` would silently be `b`."""
@@ -239,3 +270,9 @@ def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") 
     elif callable(value):
         hint = "; call it: it is a function that returns a schedule"
     raise TypeError(f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}")
+
+
+def _each(argument: str, value: Any) -> Iterable[Any]:
+    if isinstance(value, Iterable) and not isinstance(value, str | bytes):
+        return value  # pyright: ignore[reportUnknownVariableType]
+    return repeat(number("delays", argument, value))

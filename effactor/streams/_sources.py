@@ -12,13 +12,13 @@ from typing_extensions import TypeVar, override
 from effactor._arguments import count, number
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
+from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.streams._concurrent import Throttle
 from effactor.streams._stream import Running, Stream, unacknowledged
 from effactor.topics._topic import Subscription, subscription_of
-from effactor.traces._record import shown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -22,8 +22,9 @@ from returns.primitives.container import BaseContainer
 
 from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line
+from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
-from effactor.traces._record import made_by, seconds, sentence, shown
+from effactor.traces._record import made_by, seconds, sentence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

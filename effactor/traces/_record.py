@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime
 from functools import partial
 from typing import Any, Final, Literal
-from uuid import UUID
 
 from effactor._fields import shown_fields
-from effactor._quoting import class_of, error_text, one_line, quoted
+from effactor._quoting import class_of, one_line
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._names import shown
 from effactor.programs._operation import Operation
 
 Kind = Literal[
@@ -89,26 +88,6 @@ _ENDINGS: Final[tuple[tuple[type[Any], str, str], ...]] = (
     (FailedWith, "fails with", "error"),
     (Died, "raises", "defect"),
 )
-
-
-def shown(value: object, width: int = 120) -> str:
-    """Return the text of a value: one line, shortened, without memory addresses.
-
-    Args:
-        width: Most characters.
-
-    Returns:
-        Its repr, more or less; `Type: message` for an exception, and the name of a function.
-    """
-    if isinstance(value, BaseException):
-        return error_text(value, width)
-    if isinstance(value, datetime | UUID):
-        return str(value)
-    if isinstance(value, Operation):
-        return one_line(value.describe(), width)
-    if callable(value) and hasattr(value, "__qualname__"):
-        return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
-    return quoted(value, width)
 
 
 def brief(value: object, width: int = 60) -> str:

@@ -29,8 +29,9 @@ from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.programs._environment import free_call, free_log
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._names import shown
 from effactor.traces._formats import escaped, jsonable, to_mermaid
-from effactor.traces._record import Kind, TraceRecord, sentence, shown
+from effactor.traces._record import Kind, TraceRecord, sentence
 from effactor.traces._trace import Trace
 
 

@@ -26,6 +26,7 @@ from effactor.errors import (
     is_one_of,
 )
 from effactor.programs._effects import Perform
+from effactor.programs._names import shown
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.programs._sending import (
     Become,
@@ -42,7 +43,6 @@ from effactor.streams._sources import Open, Wait
 from effactor.streams._stream import unacknowledged
 from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor.topics._topic import Subscription
-from effactor.traces._record import shown
 from effactor_interpreters.dry_run.answers import (
     NO_STUB,
     NO_ZERO,

@@ -130,14 +130,11 @@ def deferred_get(operation: DeferredGet[Any, Any], fiber: Fiber) -> Any:
     rules: DeferredRules[Waiting] = fiber.owner.coordination.of(operation.deferred)
     outcome = rules.outcome
     if outcome is None:
-        waiting = Waiting(
-            fiber,
-            operation,
-            rules,
-            describe=lambda: f"the value of {operation.deferred.describe()}",
-            serve=fiber.resume_as,
-        )
-        return waiting.begin(rules.waiting)
+
+        def describe() -> str:
+            return f"the value of {operation.deferred.describe()}"
+
+        return Waiting(fiber, operation, rules, describe, fiber.resume_as).begin(rules.waiting)
     if isinstance(outcome, FailedWith):
         raise OperationFailed(outcome.error)
     return outcome.value
@@ -180,14 +177,10 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
         def serve(entry: Entry) -> None:
             fiber.resume(entry.item, partial(_undo, rules, rules.give_back, entry))
 
-        waiting = Waiting(
-            fiber,
-            operation,
-            rules,
-            describe=lambda: f"an item of {operation.queue.describe()}",
-            serve=serve,
-        )
-        return waiting.begin(rules.getters)
+        def describe() -> str:
+            return f"an item of {operation.queue.describe()}"
+
+        return Waiting(fiber, operation, rules, describe, serve).begin(rules.getters)
     item = rules.take().item
     settle(rules)
     return item

@@ -1,10 +1,29 @@
 """`Fiber`: runs one program, in a loop that every interpreter shares.
 
-It is a stack machine that needs no Python stack: continuations are a linked list of
-frames `(kind, payload, next)`, operations are looked up by exact type in the
-interpreter's table. The function found there returns the result at once, or returns `SUSPENDED`
-and resumes the fiber later. Interrupts follow ZIO: they unwind the frames, finalisers
-run and cannot be interrupted themselves.
+It is a stack machine. What is left to do is a linked list of frames `(kind, payload, next)`.
+Operations are looked up by exact type in the interpreter's table. The function found there returns
+the result at once, or returns `SUSPENDED` and resumes the fiber later. The fiber knows no event
+loop and no clock: its `Owner` has them. So it runs alike live, in the simulator and in a dry run.
+
+Invariants:
+
+* A fiber runs, or waits for one `pending`, or is woken and waits for its turn, or has its
+  `outcome`. `resume` only stores the result and asks the owner for a turn; it never runs the
+  program. To resume a fiber that does not wait has no effect.
+* An interrupt is a flag. It unwinds the frames, as in ZIO, but only while `masked` is 0, and only
+  after the branches that the fiber waits for have ended. Finalisers run masked.
+* A fiber may be given an item or a permit, and be interrupted before its turn. It then calls the
+  `take_back` that came with the result, so that nothing is lost.
+* While `start` runs, the frames are in a local variable. It stores them in `self.frames` before it
+  returns or unwinds.
+* After `FUEL` steps the owner may let others run, so a program that never waits starves nobody.
+
+Rejected:
+
+* Recursion, or a coroutine for each node: a chain of a million `bind`s would overflow the stack.
+* An asyncio task for each branch: it would tie programs to one event loop and to its cancellation.
+* A method for each kind of node: a call for each step is too slow. So `start` is one long function
+  for the frequent nodes, and `frames` has the others.
 """
 
 # Programs erase the types between their steps, so frames hold values of any type,

@@ -225,10 +225,8 @@ class ForksEnding:
                 lost(self.fiber, "a fork failed, and no program joined it", error)
         defects = [error for kind, error in unseen if kind == DEFECT]
         if defects:
-            defect = together(
-                ("several forks raised exceptions, and no program joined them"), defects
-            )
-            self.fiber.resume_as(Died(defect))
+            what = "several forks raised exceptions, and no program joined them"
+            self.fiber.resume_as(Died(together(what, defects)))
         else:
             self.fiber.resume(None)
 
@@ -238,12 +236,8 @@ class ForksEnding:
 
     def branches(self) -> Sequence[Fiber]:
         """List the forks that run."""
-        return [
-            fiber
-            for member in self.scope.members
-            for fiber in member.fibers()
-            if fiber.outcome is None
-        ]
+        fibers = (fiber for member in self.scope.members for fiber in member.fibers())
+        return [fiber for fiber in fibers if fiber.outcome is None]
 
     def describe(self) -> str:
         """Say what is waited for, by the names of the first few forks."""
@@ -268,15 +262,7 @@ def _finalize(node: Finalize[Any], fiber: Fiber) -> Any:
     return node.value
 
 
-FORKS: dict[type[Any], Callable[[Any, Fiber], Any]] = {
-    Fork: _fork,
-    JoinFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_as_it_ended).begin(),
-    WaitFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_its_exit).begin(),
-    InterruptFiber: _interrupt,
-    EndForks: lambda node, fiber: ForksEnding(fiber, node.scope).begin(),
-    Finalize: _finalize,
-}
-"""The functions of the nodes, for every interpreter's table."""
+# ------------------------------------------------------------ the forks of streams
 
 
 def _start(node: StartFork, fiber: Fiber) -> None:
@@ -322,8 +308,14 @@ class _Wait:
         return "a part of a stream"
 
 
-STREAM_FORKS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+FORKS: dict[type[Any], Callable[[Any, Fiber], Any]] = {
+    Fork: _fork,
+    JoinFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_as_it_ended).begin(),
+    WaitFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_its_exit).begin(),
+    InterruptFiber: _interrupt,
+    EndForks: lambda node, fiber: ForksEnding(fiber, node.scope).begin(),
+    Finalize: _finalize,
     StartFork: _start,
     AwaitFork: lambda node, fiber: fiber.wait(_Wait(node.forks, fiber)),
 }
-"""The functions of the operations, for every interpreter's table."""
+"""The functions of the nodes, for every interpreter's table."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from effactor.programs._effects import Perform
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.forks import FORKS, STREAM_FORKS
+from effactor_interpreters.fibers.forks import FORKS
 from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
@@ -21,7 +21,6 @@ ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     **TIMEOUTS,
     **FORKS,
     **COORDINATION,
-    **STREAM_FORKS,
     Perform: perform_effect,
 }
 """Their functions, by node."""

@@ -1,6 +1,6 @@
 """How a fiber ends: kinds of outcomes, interrupts, and notes on exceptions.
 
-Only defects get them. Failures are the user's values, perhaps raised many times. A defect may be
+Only defects get notes. Failures are the user's values, perhaps raised many times. A defect may be
 too, such as a constant of a module: then its notes, and in the log its traceback, are of the last
 time.
 """

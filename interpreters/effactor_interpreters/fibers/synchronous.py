@@ -195,16 +195,14 @@ def _heard(error: BaseException) -> BaseException:
 
 @overload
 def run_free(
-    program: Program[A, Any],
-    handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
+    program: Program[A, Any], handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None
 ) -> A: ...
 @overload
 def run_free(
     program: Program[A, Any, Any], handlers: Mapping[type[Any], Callable[[Any], Any]]
 ) -> A: ...
 def run_free(
-    program: Program[A, Any, Any],
-    handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
+    program: Program[A, Any, Any], handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None
 ) -> A:
     """Run a program synchronously, without an actor system or event loop.
 

@@ -72,7 +72,6 @@ def test_an_interpreter_that_cannot_wait_is_spared_the_laws_about_time() -> None
         "a delay equals a sleep",
         "a delay has the given length",
         "a timeout does not expire early",
-        "as completed returns results in the order of completion",
     }
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import pickle
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -153,6 +154,7 @@ def test_a_program_is_a_container_like_a_result(value: Program[Any, Any, Any]) -
 
 
 def test_no_node_has_room_for_more_than_its_fields() -> None:
+    gc.collect()  # `slotted` replaces a class, and the first one is a subclass until it is freed
     nodes = [cls for cls in classes(Program) if cls.__module__.startswith("effactor.")]
     assert len(nodes) > 20
     assert [cls for cls in nodes if cls.__dictoffset__ or cls.__weakrefoffset__] == []

@@ -18,7 +18,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.errors import Livelock, NonDeterminism
-from effactor.traces._record import shown
+from effactor.programs._names import shown
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import (
     NAMES,

@@ -19,8 +19,9 @@ from typing_extensions import override
 
 from effactor._quoting import class_of, quoted, repr_fields
 from effactor.errors import Livelock, NonDeterminism
+from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
-from effactor.traces._record import sentence, shown
+from effactor.traces._record import sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import Following, Retracing
 from effactor_interpreters.simulation.choices.token import decode

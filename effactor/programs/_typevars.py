@@ -1,0 +1,36 @@
+"""The type variables that signatures of programs share.
+
+`A` and `B` are results, `E` failures, `F` effects, `M` messages and `R` replies. The numbered ones
+are for functions that take several programs. Import them at run time, so that
+`get_type_hints` finds them.
+"""
+
+from typing import Never
+
+from typing_extensions import TypeVar
+
+A = TypeVar("A")
+A1 = TypeVar("A1")
+A2 = TypeVar("A2")
+A3 = TypeVar("A3")
+A4 = TypeVar("A4")
+A5 = TypeVar("A5")
+B = TypeVar("B")
+E = TypeVar("E")
+E1 = TypeVar("E1")
+E2 = TypeVar("E2")
+E3 = TypeVar("E3")
+E4 = TypeVar("E4")
+E5 = TypeVar("E5")
+F = TypeVar("F")
+F1 = TypeVar("F1")
+F2 = TypeVar("F2")
+F3 = TypeVar("F3")
+F4 = TypeVar("F4")
+F5 = TypeVar("F5")
+M = TypeVar("M")
+R = TypeVar("R")
+
+A_co = TypeVar("A_co", covariant=True)
+E_co = TypeVar("E_co", covariant=True, default=Never)
+F_co = TypeVar("F_co", covariant=True, default=Never)
