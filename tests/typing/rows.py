@@ -33,8 +33,8 @@ class Clock(Effect[float]):
 
 
 assert_type(perform(Sql("select 1")), Program[list[str], Never, Sql])
-perform(Sql)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-perform(Get())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+perform(Sql)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
+perform(Get())  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
 
 @program
