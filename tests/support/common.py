@@ -12,7 +12,7 @@ import pytest
 from worlds import World
 
 from effactor import Actor, ActorSystem, Effect, Message, handler
-from effactor.programs._exits import Exit
+from effactor.programs import Exit
 
 log: list[Any] = []
 """What the actors and programs of a test have done; empty when a test begins."""
