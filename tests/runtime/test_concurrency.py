@@ -324,7 +324,7 @@ async def test_a_started_instance_may_be_reentrant_too(system: ActorSystem) -> N
     for each in (ref, other):
         await each.stop()
         await each.join()
-    assert got == [1, 2]
+    assert list(got) == [1, 2]
 
 
 # ------------------------------------------------------------ deadlocks

@@ -209,7 +209,7 @@ async def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(
             return await child.ask(Work("child")), child.is_alive
 
     ref: ActorRef[Any] = await system.spawn(Mixed, dispatcher="thread")
-    got = await ref.ask(Guarded(False))
+    got: object = await ref.ask(Guarded(False))
     assert (got, await ref.ask(Work(2))) == (("child", True), 2)
 
 

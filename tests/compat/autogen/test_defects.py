@@ -29,22 +29,18 @@ pytestmark = in_one_of_each
 NEWS = MessageChannel("news", "k")
 
 
-def test_stop_when_idle_ends_though_a_recipient_is_unknown(world: World) -> None:
+async def test_stop_when_idle_ends_though_a_recipient_is_unknown(world: World) -> None:
     """The fault: the stop never ends."""
-
-    async def body() -> None:
-        engine = await engine_with([], "one")
-        engine.start()
-        with pytest.raises(LookupError):
-            await engine.send_message(Note(), AgentId("unknown", "k"))
-        await engine.subscribe(TopicSubscription("news", "unknown"))
-        await engine.publish_message(Note(), NEWS)
-        await engine.stop_when_idle()
-
-    run(world, body)
+    engine = await engine_with([], "one")
+    engine.start()
+    with pytest.raises(LookupError):
+        await engine.send_message(Note(), AgentId("unknown", "k"))
+    await engine.subscribe(TopicSubscription("news", "unknown"))
+    await engine.publish_message(Note(), NEWS)
+    await engine.stop_when_idle()
 
 
-def test_a_stop_answers_all_who_wait_for_a_reply(world: World) -> None:
+async def test_a_stop_answers_all_who_wait_for_a_reply(world: World) -> None:
     """The fault: senders whose messages run or wait are never answered."""
 
     class Asking(RoutedAgent):
@@ -53,24 +49,21 @@ def test_a_stop_answers_all_who_wait_for_a_reply(world: World) -> None:
             await asyncio.sleep(message)
             return await self.send_message(Note("late"), AgentId("new", "k"))
 
-    async def body() -> None:
-        engine = await engine_with([], "one", "new")
-        await Asking.register(engine, "asking", lambda: Asking("asks"))
-        engine.start()
-        asks = [
-            asyncio.create_task(engine.send_message(message, recipient))
-            for message, recipient in ((Wait(5), ONE), (5.0, AgentId("asking", "k")))
-        ]
-        await asyncio.sleep(1)
-        await engine.stop()
-        done, refused = await asyncio.gather(*asks, return_exceptions=True)
-        assert done is None
-        assert isinstance(refused, ActorStopped)
-
-    run(world, body)
+    engine = await engine_with([], "one", "new")
+    await Asking.register(engine, "asking", lambda: Asking("asks"))
+    engine.start()
+    asks = [
+        asyncio.create_task(engine.send_message(message, recipient))
+        for message, recipient in ((Wait(5), ONE), (5.0, AgentId("asking", "k")))
+    ]
+    await asyncio.sleep(1)
+    await engine.stop()
+    done, refused = await asyncio.gather(*asks, return_exceptions=True)
+    assert done is None
+    assert isinstance(refused, ActorStopped)
 
 
-def test_a_handler_may_publish_during_a_stop(world: World) -> None:
+async def test_a_handler_may_publish_during_a_stop(world: World) -> None:
     """The fault: publishing raises an error in the handler."""
 
     class Publishing(RoutedAgent):
@@ -80,22 +73,19 @@ def test_a_handler_may_publish_during_a_stop(world: World) -> None:
             await self.publish_message(Note(message), NEWS)
             return "published"
 
-    async def body() -> None:
-        seen: list[Any] = []
-        engine = await engine_with(seen, "one")
-        await Publishing.register(engine, "two", lambda: Publishing("publishes"))
-        await engine.subscribe(TopicSubscription("news", "one"))
-        engine.start()
-        sent = asyncio.create_task(engine.send_message("late", AgentId("two", "k")))
-        await asyncio.sleep(1)
-        await engine.stop()
-        assert await sent == "published"
-        assert seen == []
-
-    run(world, body)
+    seen: list[Any] = []
+    engine = await engine_with(seen, "one")
+    await Publishing.register(engine, "two", lambda: Publishing("publishes"))
+    await engine.subscribe(TopicSubscription("news", "one"))
+    engine.start()
+    sent = asyncio.create_task(engine.send_message("late", AgentId("two", "k")))
+    await asyncio.sleep(1)
+    await engine.stop()
+    assert await sent == "published"
+    assert seen == []
 
 
-def test_a_stop_within_a_handler_is_refused(world: World) -> None:
+async def test_a_stop_within_a_handler_is_refused(world: World) -> None:
     """The fault: the stop never ends."""
 
     class Stopping(RoutedAgent):
@@ -103,37 +93,30 @@ def test_a_stop_within_a_handler_is_refused(world: World) -> None:
         async def stop(self, message: str, ctx: MessageContext) -> None:
             await getattr(self.engine, message)()
 
-    async def body() -> None:
-        engine = LocalAgentEngine()
-        await Stopping.register(engine, "one", lambda: Stopping("stops"))
-        engine.start()
-        for method in ("close", "stop", "stop_when_idle"):
-            with pytest.raises(RuntimeError, match="cannot wait for"):
-                await engine.send_message(method, AgentId("one", method))
-        await engine.stop()
-
-    run(world, body)
+    engine = LocalAgentEngine()
+    await Stopping.register(engine, "one", lambda: Stopping("stops"))
+    engine.start()
+    for method in ("close", "stop", "stop_when_idle"):
+        with pytest.raises(RuntimeError, match="cannot wait for"):
+            await engine.send_message(method, AgentId("one", method))
+    await engine.stop()
 
 
 @pytest.mark.parametrize("kind", [Recorder, Quick])
-def test_stop_when_idle_waits_for_the_others_if_a_handler_fails(
+async def test_stop_when_idle_waits_for_the_others_if_a_handler_fails(
     world: World, kind: type[Quick]
 ) -> None:
     """The fault: the first failure ends the wait."""
-
-    async def body() -> None:
-        seen: list[Any] = []
-        engine = await engine_with(seen, "one")
-        await kind.register(engine, "failing", lambda: kind([]))
-        for each in ("failing", "one"):
-            await engine.subscribe(TopicSubscription("news", each))
-        engine.start()
-        await engine.publish_message(Wait(5), NEWS)
-        await engine.publish_message(Fail(), NEWS)
-        await engine.stop_when_idle()
-        assert seen == ["begin 5", "end 5"]
-
-    run(world, body)
+    seen: list[Any] = []
+    engine = await engine_with(seen, "one")
+    await kind.register(engine, "failing", lambda: kind([]))
+    for each in ("failing", "one"):
+        await engine.subscribe(TopicSubscription("news", each))
+    engine.start()
+    await engine.publish_message(Wait(5), NEWS)
+    await engine.publish_message(Fail(), NEWS)
+    await engine.stop_when_idle()
+    assert seen == ["begin 5", "end 5"]
 
 
 @pytest.mark.parametrize("awaits", [False, True])
@@ -204,20 +187,16 @@ def test_concurrent_first_messages_build_one_agent(world: World) -> None:
     run(world, body)
 
 
-def test_overlapping_subscriptions_deliver_once(world: World) -> None:
+async def test_overlapping_subscriptions_deliver_once(world: World) -> None:
     """The fault: the agent gets the message once for each subscription."""
-
-    async def body() -> None:
-        seen: list[Any] = []
-        engine = await engine_with(seen, "one")
-        await engine.subscribe(TopicSubscription("news", "one"))
-        await engine.subscribe(TopicPrefixSubscription("ne", "one"))
-        engine.start()
-        await engine.publish_message(Note("a"), NEWS)
-        await engine.stop_when_idle()
-        assert seen == [("one", "k", "a")]
-
-    run(world, body)
+    seen: list[Any] = []
+    engine = await engine_with(seen, "one")
+    await engine.subscribe(TopicSubscription("news", "one"))
+    await engine.subscribe(TopicPrefixSubscription("ne", "one"))
+    engine.start()
+    await engine.publish_message(Note("a"), NEWS)
+    await engine.stop_when_idle()
+    assert seen == [("one", "k", "a")]
 
 
 class Adding(Middleware):
@@ -236,51 +215,43 @@ class Adding(Middleware):
 
 
 @pytest.mark.parametrize("kind", [Recorder, Quick])
-def test_each_middleware_gets_what_the_one_before_made_or_drops_it(
+async def test_each_middleware_gets_what_the_one_before_made_or_drops_it(
     world: World, kind: type[Quick]
 ) -> None:
     """The fault: each gets the original message; who sent a dropped one waits for ever."""
-
-    async def body() -> None:
-        engine = LocalAgentEngine(middlewares=[Adding("b"), Adding("c")])
-        await kind.register(engine, "one", lambda: kind([]))
-        engine.start()
-        assert await engine.send_message(Note("a"), ONE) == "ABC"
-        with pytest.raises(MessageDroppedException, match="unwanted"):
-            await engine.send_message(Note("drop"), ONE)
-        await engine.publish_message(Note("drop"), MessageChannel("one:", "k"))
-        await engine.stop_when_idle()
-
-    run(world, body)
+    engine = LocalAgentEngine(middlewares=[Adding("b"), Adding("c")])
+    await kind.register(engine, "one", lambda: kind([]))
+    engine.start()
+    assert await engine.send_message(Note("a"), ONE) == "ABC"
+    with pytest.raises(MessageDroppedException, match="unwanted"):
+        await engine.send_message(Note("drop"), ONE)
+    await engine.publish_message(Note("drop"), MessageChannel("one:", "k"))
+    await engine.stop_when_idle()
 
 
-def test_a_message_cancelled_before_its_turn_is_not_handled(world: World) -> None:
+async def test_a_message_cancelled_before_its_turn_is_not_handled(world: World) -> None:
     """The fault: it is handled all the same."""
-
-    async def body() -> None:
-        seen: list[Any] = []
-        engine = await engine_with(seen, "one")
-        token = CancellationToken()
-        sent = asyncio.create_task(engine.send_message(Note("a"), ONE, cancellation_token=token))
-        left = asyncio.create_task(engine.send_message(Note("b"), ONE))
-        await asyncio.sleep(1)
-        channel = MessageChannel("one:", "k")
-        await engine.publish_message(Note("c"), channel, cancellation_token=token)
-        assert engine.unprocessed_messages_count == 3
-        token.cancel()
-        left.cancel()
-        for task in (sent, left):
-            with pytest.raises(asyncio.CancelledError):
-                await task
-        assert engine.unprocessed_messages_count == 1
-        engine.start()
-        await engine.stop_when_idle()
-        assert seen == []
-
-    run(world, body)
+    seen: list[Any] = []
+    engine = await engine_with(seen, "one")
+    token = CancellationToken()
+    sent = asyncio.create_task(engine.send_message(Note("a"), ONE, cancellation_token=token))
+    left = asyncio.create_task(engine.send_message(Note("b"), ONE))
+    await asyncio.sleep(1)
+    channel = MessageChannel("one:", "k")
+    await engine.publish_message(Note("c"), channel, cancellation_token=token)
+    assert engine.unprocessed_messages_count == 3
+    token.cancel()
+    left.cancel()
+    for task in (sent, left):
+        with pytest.raises(asyncio.CancelledError):
+            await task
+    assert engine.unprocessed_messages_count == 1
+    engine.start()
+    await engine.stop_when_idle()
+    assert seen == []
 
 
-def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: World) -> None:
+async def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: World) -> None:
     """The fault: the engine never stops after that."""
 
     class Turning(RoutedAgent):
@@ -295,62 +266,51 @@ def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: World) ->
                 msg = "gave up"
                 raise OSError(msg) from None
 
-    async def body() -> None:
-        engine = LocalAgentEngine()
-        await Turning.register(engine, "one", lambda: Turning("waits"))
-        engine.start()
-        token = CancellationToken()
-        sent = asyncio.create_task(engine.send_message(Wait(9), ONE, cancellation_token=token))
-        await asyncio.sleep(1)
-        token.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await sent
-        await engine.stop_when_idle()
-
-    run(world, body)
+    engine = LocalAgentEngine()
+    await Turning.register(engine, "one", lambda: Turning("waits"))
+    engine.start()
+    token = CancellationToken()
+    sent = asyncio.create_task(engine.send_message(Wait(9), ONE, cancellation_token=token))
+    await asyncio.sleep(1)
+    token.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await sent
+    await engine.stop_when_idle()
 
 
-def test_a_callback_may_use_its_token(world: World) -> None:
+async def test_a_callback_may_use_its_token(world: World) -> None:
     """The fault: the thread waits for ever for a lock that it holds."""
-
-    async def body() -> None:
-        token, called = CancellationToken(), list[bool]()
-        token.add_callback(lambda: called.append(token.is_cancelled()))
-        token.add_callback(lambda: token.add_callback(token.cancel))
-        done = token.link_future(asyncio.get_running_loop().create_future())
-        token.cancel()
-        assert called == [True]
-        assert done.cancelled()
-
-    run(world, body)
+    token, called = CancellationToken(), list[bool]()
+    token.add_callback(lambda: called.append(token.is_cancelled()))
+    token.add_callback(lambda: token.add_callback(token.cancel))
+    done = token.link_future(asyncio.get_running_loop().create_future())
+    token.cancel()
+    assert called == [True]
+    assert done.cancelled()
 
 
-def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> None:
+async def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> None:
     """The fault: they are kept for ever."""
+    closed: list[AgentId] = []
 
-    async def body() -> None:
-        closed: list[AgentId] = []
+    class Closing(Quick):
+        async def close(self) -> None:
+            closed.append(self.id)
 
-        class Closing(Quick):
-            async def close(self) -> None:
-                closed.append(self.id)
-
-        engine = LocalAgentEngine(idle_seconds=60)
-        await Closing.register(engine, "one", lambda: Closing([]))
-        engine.start()
-        for number in range(2000):
-            await engine.publish_message(Note(), MessageChannel("nobody", str(number)))
-        assert engine._recipients.cache_info().currsize < 2000  # pyright: ignore[reportPrivateUsage]
-        await engine.send_message(Note(), ONE)
-        assert list(await engine.save_state()) == ["one/default"]
-        await asyncio.sleep(100)
-        assert closed == [ONE]
-        assert await engine.save_state() == {}
-        assert await engine.send_message(Note("back"), ONE) == "BACK"
-        await engine.stop()
-        assert closed == [ONE]
-
-    run(world, body)
+    engine = LocalAgentEngine(idle_seconds=60)
+    await Closing.register(engine, "one", lambda: Closing([]))
+    engine.start()
+    for number in range(2000):
+        await engine.publish_message(Note(), MessageChannel("nobody", str(number)))
+    assert engine._recipients.cache_info().currsize < 2000  # pyright: ignore[reportPrivateUsage]
+    await engine.send_message(Note(), ONE)
+    assert list(await engine.save_state()) == ["one/default"]
+    await asyncio.sleep(100)
+    assert closed == [ONE]
+    assert await engine.save_state() == {}
+    assert await engine.send_message(Note("back"), ONE) == "BACK"
+    await engine.stop()
+    assert closed == [ONE]
 
 
 def test_an_error_of_a_published_message_is_logged(
@@ -370,16 +330,13 @@ def test_an_error_of_a_published_message_is_logged(
         assert "/virtual/one/k failed while handling Delivery(message=Fail" in record.getMessage()
 
 
-def test_a_builder_may_return_an_object_of_a_subclass(world: World) -> None:
+async def test_a_builder_may_return_an_object_of_a_subclass(world: World) -> None:
     """The fault: only objects of the very class are taken."""
 
     class Special(Recorder):
         pass
 
-    async def body() -> None:
-        engine = LocalAgentEngine()
-        await Recorder.register(engine, "one", lambda: Special([]))
-        assert await engine.get("one", lazy=False) == ONE
-        await engine.close()
-
-    run(world, body)
+    engine = LocalAgentEngine()
+    await Recorder.register(engine, "one", lambda: Special([]))
+    assert await engine.get("one", lazy=False) == ONE
+    await engine.close()
