@@ -96,17 +96,19 @@ class VirtualId(NamedTuple):
 
 def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
     """Check a class and an id, and make their name."""
-    if not (isinstance(actor, type) and issubclass(actor, Actor)):
+    if not _is_class(actor):
         kind = class_of(actor)
         hint = f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
-        raise TypeError(
-            f"{where}: cls must be an actor class that can be imported by its name, got "
-            f"{quoted(actor)}{hint}"
-        )
+        expected = "an actor class that can be imported by its name"
+        raise TypeError(f"{where}: cls must be {expected}, got {quoted(actor)}{hint}")
     check_type(where, "id", id_, str, "a string", "; write str(...)")
     if not id_:
         raise ValueError(f"{where}: id must not be empty")
     return VirtualId(f"{module_of(actor)}.{actor.__qualname__}", id_)
+
+
+def _is_class(given: object) -> bool:
+    return isinstance(given, type) and issubclass(given, Actor)
 
 
 class RegistryStore(ABC):

@@ -56,16 +56,19 @@ def node_base(cls: type[Any]) -> None:
 
 @dataclass_transform(eq_default=False)
 def slotted(cls: P) -> P:
-    """Give a class a slot and a parameter of `__init__` for each annotated field."""
+    """Give a class a slot and a parameter of `__init__` for each annotated field.
+
+    The fields of a slotted base class come first.
+    """
     body = {name: v for name, v in vars(cls).items() if name not in {"__dict__", "__weakref__"}}
     annotations = inspect.get_annotations(cls)
-    names = tuple(annotations)
+    names = body["_field_names"] = (*getattr(cls, "_field_names", ()), *annotations)
     exec(_init_code(names), vars(sys.modules[cls.__module__]), body)  # noqa: S102 - as dataclasses do
     init = body["__init__"]
     init.__qualname__ = f"{cls.__qualname__}.__init__"
     init.__annotations__ = {**annotations, "return": None}
     init.__defaults__ = tuple(body.pop(name) for name in names if name in body) or None
-    body["__slots__"] = tuple(sorted(names))  # digests list the fields in this order
+    body["__slots__"] = tuple(sorted(annotations))  # digests list the fields in this order
     return cast("P", type(cls.__name__, cls.__bases__, body))  # slots need a new class
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import deque
 from functools import partial
 from itertools import count, islice
-from typing import TYPE_CHECKING, Any, Final, Never, final
+from typing import TYPE_CHECKING, Any, Final, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_sleep
@@ -15,19 +15,15 @@ from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
-from effactor.programs._structure import a_program
+from effactor.programs._structure import a_program, slotted
 from effactor.streams._steps import After, Applying, one_by_one
-from effactor.streams._stream import Running, Stream, unacknowledged
+from effactor.streams._stream import A_co, E_co, F_co, Running, Stream, unacknowledged
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
 
     from effactor.programs._exits import Exit
     from effactor.programs._fork import Fiber
-
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
 
 class Forks:
@@ -98,19 +94,14 @@ class Forks:
 
 
 @final
+@slotted
 class StartFork(InternalOperation[None]):
-    """Start a background program of a stream."""
+    """Start a background program. One that *pulls* has no scope, so what it opens stays open."""
 
-    __slots__ = ("forks", "key", "pulls", "source")
-
-    def __init__(
-        self, forks: Forks, key: Hashable, source: Program[Any, Any, Any], *, pulls: bool
-    ) -> None:
-        """Store the fields. With *pulls* there is no own scope, so opened resources stay open."""
-        self.forks: Forks = forks
-        self.key: Hashable = key
-        self.source: Program[Any, Any, Any] = source
-        self.pulls: bool = pulls
+    forks: Forks
+    key: Hashable
+    source: Program[Any, Any, Any]
+    pulls: bool
 
     @override
     def describe(self) -> str:
@@ -118,13 +109,11 @@ class StartFork(InternalOperation[None]):
 
 
 @final
+@slotted
 class AwaitFork(InternalOperation[None]):
     """Wait until one of the background programs of a stream has ended."""
 
-    __slots__ = ("forks",)
-
-    def __init__(self, forks: Forks) -> None:
-        self.forks: Forks = forks
+    forks: Forks
 
     @override
     def describe(self) -> str:
@@ -136,13 +125,11 @@ _TIME: Final = "time"
 
 
 @final
+@slotted
 class Merge(Stream[A_co, E_co, F_co]):
     """Return the items of several streams in order of arrival."""
 
-    __slots__ = ("streams",)
-
-    def __init__(self, streams: tuple[Stream[Any, Any, Any], ...]) -> None:
-        self.streams: tuple[Stream[Any, Any, Any], ...] = streams
+    streams: tuple[Stream[Any, Any, Any], ...]
 
     @override
     def begin(self) -> Running:
@@ -184,26 +171,18 @@ class Merge(Stream[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Traverse(Applying[A_co, E_co, F_co]):
     """Run a program for each item."""
 
-    __slots__ = ("concurrency", "ordered")
-
-    def __init__(
-        self,
-        source: Stream[Any, Any, Any],
-        function: Callable[[Any], Program[Any, Any, Any]],
-        concurrency: int,
-        ordered: bool,  # noqa: FBT001 - a node's field
-    ) -> None:
-        super().__init__(source, function)
-        self.concurrency: int = concurrency
-        self.ordered: bool = ordered
+    concurrency: int
+    ordered: bool
 
     @override
     def step(self) -> str:
         many = "" if self.concurrency == 1 else f", {self.concurrency} at once"
-        return f"{super().step()}{many}{'' if self.ordered else ', in any order'}"
+        step = super(Traverse, self).step()  # noqa: UP008 - `slotted` replaces the class
+        return f"{step}{many}{'' if self.ordered else ', in any order'}"
 
     def made(self, item: Any) -> Program[Any, Any, Any]:
         """Return the program for an item."""
@@ -267,16 +246,12 @@ class Traverse(Applying[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Batches(After[A_co, E_co, F_co]):
     """Collect items into lists."""
 
-    __slots__ = ("size", "within")
-
-    def __init__(self, source: Stream[Any, Any, Any], size: int, within: float | None) -> None:
-        """Keep all; *within* is in seconds."""
-        super().__init__(source)
-        self.size: int = size
-        self.within: float | None = within
+    size: int
+    within: float | None  # seconds
 
     @override
     def step(self) -> str:
@@ -321,16 +296,12 @@ class Batches(After[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Throttle(After[A_co, E_co, F_co]):
     """Limit the number of items per time."""
 
-    __slots__ = ("number", "per")
-
-    def __init__(self, source: Stream[Any, Any, Any], number: int, per: float) -> None:
-        """Keep all; *per* is in seconds."""
-        super().__init__(source)
-        self.number: int = number
-        self.per: float = per
+    number: int
+    per: float  # seconds
 
     @override
     def step(self) -> str:

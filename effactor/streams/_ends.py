@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial, reduce
-from typing import TYPE_CHECKING, Any, Never, TypeAlias, final
+from typing import TYPE_CHECKING, Any, TypeAlias, final
 
 from typing_extensions import TypeVar, override
 
@@ -15,7 +15,8 @@ from effactor.programs._do import Do, program
 from effactor.programs._environment import free_call
 from effactor.programs._program import Composite
 from effactor.programs._sending import free_tell
-from effactor.programs._structure import is_program
+from effactor.programs._structure import is_program, slotted
+from effactor.streams._stream import A_co, E_co, F_co
 from effactor.topics._operations import free_publish
 from effactor.topics._topic import Topic
 
@@ -24,9 +25,6 @@ if TYPE_CHECKING:
     from effactor.streams._stream import Running, Stream
 
 A = TypeVar("A")
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
 Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[Any] | None]
 """A topic, an actor, a queue, or a function."""
@@ -47,13 +45,11 @@ def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
     )
 
 
+@slotted
 class End(Composite[A_co, E_co, F_co]):
     """Consume all items of a stream, and always close its sources."""
 
-    __slots__ = ("stream",)
-
-    def __init__(self, stream: Stream[Any, Any, Any]) -> None:
-        self.stream: Stream[Any, Any, Any] = stream
+    stream: Stream[Any, Any, Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
@@ -66,17 +62,12 @@ class End(Composite[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Fold(End[A_co, E_co, F_co]):
     """Combine all items into one result."""
 
-    __slots__ = ("function", "initial")
-
-    def __init__(
-        self, stream: Stream[Any, Any, Any], function: Callable[[Any, Any], Any], initial: Any
-    ) -> None:
-        super().__init__(stream)
-        self.function: Callable[[Any, Any], Any] = function
-        self.initial: Any = initial
+    function: Callable[[Any, Any], Any]
+    initial: Any
 
     @override
     @program
@@ -105,16 +96,11 @@ class ToList(End[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class ForEach(End[A_co, E_co, F_co]):
     """Run a program for each item."""
 
-    __slots__ = ("function",)
-
-    def __init__(
-        self, stream: Stream[Any, Any, Any], function: Callable[[Any], Program[Any, Any, Any]]
-    ) -> None:
-        super().__init__(stream)
-        self.function: Callable[[Any], Program[Any, Any, Any]] = function
+    function: Callable[[Any], Program[Any, Any, Any]]
 
     @override
     def taking(self, run: Running) -> Program[int, Any, Any]:
@@ -122,14 +108,11 @@ class ForEach(End[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class SendTo(End[A_co, E_co, F_co]):
     """Send each item to a sink."""
 
-    __slots__ = ("sink",)
-
-    def __init__(self, stream: Stream[Any, Any, Any], sink: Any) -> None:
-        super().__init__(stream)
-        self.sink: Any = sink
+    sink: Any
 
     @override
     def taking(self, run: Running) -> Program[int, Any, Any]:

@@ -12,7 +12,7 @@ from datetime import timedelta
 from heapq import heappop, heappush
 from itertools import count
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Never, final, get_args, overload
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args, overload
 
 from typing_extensions import TypeVar, override
 
@@ -21,8 +21,9 @@ from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now, free_sleep
 from effactor.programs._operation import InternalOperation
+from effactor.programs._structure import slotted
 from effactor.streams._concurrent import Forks, Merge
-from effactor.streams._stream import Running, Stream
+from effactor.streams._stream import A_co, E_co, F_co, Running, Stream
 from effactor.streams._windows import LONGEST, moment, part_of
 
 if TYPE_CHECKING:
@@ -31,10 +32,7 @@ if TYPE_CHECKING:
 
     from effactor.streams._windows import Field
 
-A_co = TypeVar("A_co", covariant=True)
 B_co = TypeVar("B_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
 How = Literal["inner", "left", "outer"]
 
@@ -43,15 +41,13 @@ _PATIENCE: Final = 0.1
 """Seconds that a join waits for the slower stream, whose next item may be older."""
 
 
+@slotted
 class _Kept:
     """An item that may still get a partner."""
 
-    __slots__ = ("has_partner", "item", "time")
-
-    def __init__(self, item: Any, time: datetime) -> None:
-        self.item: Final = item
-        self.time: Final = time
-        self.has_partner: bool = False
+    item: Any
+    time: datetime
+    has_partner: bool = False
 
 
 _time_of: Final = attrgetter("time")
@@ -121,14 +117,12 @@ class Pairs:
 
 
 @final
+@slotted
 class Late(InternalOperation[None]):
     """Turn an item that is too late for a join into a dead letter."""
 
-    __slots__ = ("item", "time")
-
-    def __init__(self, item: Any, time: datetime) -> None:
-        self.item: Any = item
-        self.time: datetime = time
+    item: Any
+    time: datetime
 
     @override
     def describe(self) -> str:
@@ -136,27 +130,16 @@ class Late(InternalOperation[None]):
 
 
 @final
+@slotted
 class Join(Stream[A_co, E_co, F_co]):
     """Return pairs of the items of two streams."""
 
-    __slots__ = ("how", "late", "on", "sources", "time", "within")
-
-    def __init__(
-        self,
-        sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]],
-        on: tuple[Callable[[Any], Any], Callable[[Any], Any]],
-        within: float,
-        how: How,
-        time: Callable[[Any], Any] | None,
-        late: float,
-    ) -> None:
-        """Keep all; *on* has a function for each stream."""
-        self.sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]] = sources
-        self.on: tuple[Callable[[Any], Any], Callable[[Any], Any]] = on
-        self.within: timedelta = timedelta(seconds=within)
-        self.how: How = how
-        self.time: Callable[[Any], Any] | None = time
-        self.late: timedelta = timedelta(seconds=late)
+    sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]]
+    on: tuple[Callable[[Any], Any], Callable[[Any], Any]]  # a function for each stream
+    within: timedelta
+    how: How
+    time: Callable[[Any], Any] | None
+    late: timedelta
 
     @override
     def begin(self) -> Running:
@@ -246,14 +229,12 @@ class Join(Stream[A_co, E_co, F_co]):
         return f"{self.how} join within {self.within.total_seconds():g} s"
 
 
+@slotted
 class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
     """Two streams, `a & b`, to merge or join."""
 
-    __slots__ = ("left", "right")
-
-    def __init__(self, left: Stream[A_co, E_co, F_co], right: Stream[B_co, E_co, F_co]) -> None:
-        self.left: Stream[A_co, E_co, F_co] = left
-        self.right: Stream[B_co, E_co, F_co] = right
+    left: Stream[A_co, E_co, F_co]
+    right: Stream[B_co, E_co, F_co]
 
     @override
     def begin(self) -> Running:
@@ -323,8 +304,8 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
         return Join(
             (self.left, self.right),
             (part_of("join", "on", left), part_of("join", "on", right)),
-            number("join", "within", within, most=LONGEST),
+            timedelta(seconds=number("join", "within", within, most=LONGEST)),
             how,
             None if time is None else part_of("join", "time", time),
-            number("join", "late", late, most=LONGEST),
+            timedelta(seconds=number("join", "late", late, most=LONGEST)),
         )

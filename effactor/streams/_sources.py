@@ -16,6 +16,7 @@ from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
+from effactor.programs._structure import slotted
 from effactor.streams._concurrent import Throttle
 from effactor.streams._stream import Running, Stream, unacknowledged
 from effactor.topics._topic import Subscription, subscription_of
@@ -106,32 +107,22 @@ def every(seconds: float) -> Stream[int]:
 
 
 class Opened(Protocol):
-    """An opened `Source`, for one run."""
+    """An opened `Source`, for one run. `Running` explains `pull` and `taken`."""
 
-    def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None:
-        """Return the next items, as `Running.pull` does."""
-        ...
+    def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None: ...
 
-    def leave(self) -> Awaitable[None] | None:
-        """Take no more items."""
-        ...
+    def leave(self) -> Awaitable[None] | None: ...
 
-    def taken(self) -> Callable[[], object]:
-        """Return what acknowledges the items that have been taken, as `Running.taken` does."""
-        ...
+    def taken(self) -> Callable[[], object]: ...
 
 
 @final
+@slotted
 class Source(Stream[A]):
     """The items of an iterable, or the messages of topics."""
 
-    __slots__ = ("ahead", "origin")
-
-    def __init__(
-        self, origin: Iterable[A] | AsyncIterable[A] | Subscription[A], ahead: int = 0
-    ) -> None:
-        self.origin: Iterable[A] | AsyncIterable[A] | Subscription[A] = origin
-        self.ahead: int = ahead
+    origin: Iterable[A] | AsyncIterable[A] | Subscription[A]
+    ahead: int = 0
 
     @override
     def begin(self) -> Running:
@@ -162,13 +153,11 @@ class Source(Stream[A]):
 
 
 @final
+@slotted
 class Open(InternalOperation[Opened]):
     """Begin to take the items of a source."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Source[Any]) -> None:
-        self.source: Source[Any] = source
+    source: Source[Any]
 
     @override
     def describe(self) -> str:
@@ -176,15 +165,12 @@ class Open(InternalOperation[Opened]):
 
 
 @final
+@slotted
 class Wait(InternalOperation[Any]):
     """Call a function of what is opened, and wait for its result."""
 
-    __slots__ = ("function", "stream")
-
-    def __init__(self, stream: Stream[Any, Any, Any], function: Callable[[], Any]) -> None:
-        """Keep both; the *stream* is for errors."""
-        self.stream: Stream[Any, Any, Any] = stream
-        self.function: Callable[[], Any] = function
+    stream: Stream[Any, Any, Any]
+    function: Callable[[], Any]
 
     @override
     def describe(self) -> str:
@@ -195,13 +181,11 @@ class Wait(InternalOperation[Any]):
 
 
 @final
+@slotted
 class Replies(Stream[A]):
     """The items that an actor's handler yields."""
 
-    __slots__ = ("ask",)
-
-    def __init__(self, ask: Program[Any, Any]) -> None:
-        self.ask: Program[Handle[A, Any], Any] = ask
+    ask: Program[Handle[A, Any], Any]
 
     @override
     def begin(self) -> Running:
@@ -229,13 +213,11 @@ def _one_item(reply: Maybe[Any]) -> Iterator[Any] | None:
 
 
 @final
+@slotted
 class Every(Stream[int]):
     """Numbers at regular times."""
 
-    __slots__ = ("seconds",)
-
-    def __init__(self, seconds: float) -> None:
-        self.seconds: float = seconds
+    seconds: float
 
     @override
     def begin(self) -> Running:

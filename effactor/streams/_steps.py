@@ -3,30 +3,25 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Never, final
+from typing import TYPE_CHECKING, Any, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor.programs._do import Do, program
 from effactor.programs._names import name_of_function
 from effactor.programs._program import Program, Pure
-from effactor.streams._stream import Running, Stream, a_stream, unacknowledged
+from effactor.programs._structure import slotted
+from effactor.streams._stream import A_co, E_co, F_co, Running, Stream, a_stream, unacknowledged
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
-
+@slotted
 class After(Stream[A_co, E_co, F_co]):
     """A stream that processes the items of another stream."""
 
-    __slots__ = ("source",)
-
-    def __init__(self, source: Stream[Any, Any, Any]) -> None:
-        self.source: Stream[Any, Any, Any] = source
+    source: Stream[Any, Any, Any]
 
     @override
     def describe(self) -> str:
@@ -37,14 +32,11 @@ class After(Stream[A_co, E_co, F_co]):
         raise NotImplementedError
 
 
+@slotted
 class Applying(After[A_co, E_co, F_co]):
     """A step that calls a function with each item."""
 
-    __slots__ = ("function",)
-
-    def __init__(self, source: Stream[Any, Any, Any], function: Callable[..., Any]) -> None:
-        super().__init__(source)
-        self.function: Callable[..., Any] = function
+    function: Callable[..., Any]
 
     @override
     def step(self) -> str:
@@ -78,16 +70,11 @@ class Filter(Applying[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Scan(Applying[A_co, E_co, F_co]):
     """Return each result of a fold."""
 
-    __slots__ = ("initial",)
-
-    def __init__(
-        self, source: Stream[Any, Any, Any], function: Callable[[Any, Any], Any], initial: Any
-    ) -> None:
-        super().__init__(source, function)
-        self.initial: Any = initial
+    initial: Any
 
     @override
     def begin(self) -> Running:
@@ -103,14 +90,11 @@ class Scan(Applying[A_co, E_co, F_co]):
 
 
 @final
+@slotted
 class Take(After[A_co, E_co, F_co]):
     """Return the first items only."""
 
-    __slots__ = ("number",)
-
-    def __init__(self, source: Stream[Any, Any, Any], number: int) -> None:
-        super().__init__(source)
-        self.number: int = number
+    number: int
 
     @override
     def step(self) -> str:
@@ -134,11 +118,7 @@ class Take(After[A_co, E_co, F_co]):
 
 def _changing(run: Running, change: Callable[[Iterator[Any]], Iterator[Any]]) -> Running:
     """Change the iterators of a run."""
-
-    def changed(items: Iterator[Any] | None) -> Iterator[Any] | None:
-        return None if items is None else change(items)
-
-    return run._replace(pull=run.pull.map(changed))
+    return run._replace(pull=run.pull.map(lambda items: None if items is None else change(items)))
 
 
 def one_by_one(run: Running) -> Program[tuple[Any, ...] | None, Any, Any]:

@@ -72,12 +72,9 @@ class Running(NamedTuple):
 
     def of(self, *runs: Running) -> Running:
         """Return this run, which combines others, without what none of these has."""
-        return self._replace(
-            taken=self.taken
-            if any(run.taken is not unacknowledged for run in runs)
-            else unacknowledged,
-            event=self.event if any(run.event is not no_event for run in runs) else no_event,
-        )
+        taken = self.taken if any(r.taken is not unacknowledged for r in runs) else unacknowledged
+        event = self.event if any(r.event is not no_event for r in runs) else no_event
+        return self._replace(taken=taken, event=event)
 
 
 HANDLED: Final = ContextVar("HANDLED", default=no_event)
@@ -275,12 +272,6 @@ def a_stream(where: str, argument: str, given: object) -> None:
 
 # At the end, because these modules need `Stream`.
 from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
-from effactor.streams._ends import (  # noqa: E402
-    Fold,
-    ForEach,
-    SendTo,
-    ToList,
-    sending,
-)
+from effactor.streams._ends import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
 from effactor.streams._joins import Both  # noqa: E402
 from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402
