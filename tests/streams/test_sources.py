@@ -309,6 +309,7 @@ def test_an_async_generator_that_never_waits_needs_few_turns_of_the_loop() -> No
 
 # Any, because type checkers refuse all of it.
 api: Any = streams
+channel: Any = Channel
 one: Any = stream_of([1])
 
 WRONG: Final[dict[str, Callable[[], Any]]] = {
@@ -329,9 +330,9 @@ WRONG: Final[dict[str, Callable[[], Any]]] = {
     "merge: others must be a Stream, got 3; write stream_of": lambda: one.merge(3),
     "unsupported operand": lambda: one & 3,
     "to: sink must be a Topic, an ActorRef, a Queue or a function": lambda: one.to(3),
-    "Channel: capacity must be a whole number >= 1": lambda: api.Channel(0),
-    "Channel: overflow must be 'block' or 'reject'": lambda: api.Channel(1, "wait"),
-    "fail: error must be an exception, got 'no'": lambda: api.Channel(1).fail("no"),
+    "Channel: capacity must be a whole number >= 1": lambda: channel(0),
+    "Channel: overflow must be 'block' or 'reject'": lambda: channel(1, "wait"),
+    "fail: error must be an exception, got 'no'": lambda: channel(1).fail("no"),
 }
 
 
