@@ -39,6 +39,7 @@ _REGISTRY = click.option(
 @click.group(
     no_args_is_help=False,  # as an error it would be in one line
     invoke_without_command=True,
+    subcommand_metavar="[COMMAND] [ARGS]...",  # the same in all versions of click
 )
 @click.pass_context
 def flow(context: click.Context) -> None:

@@ -25,19 +25,17 @@ from effactor.cli._targets import check_scenario, load, nearest, useful
 from effactor.errors import BadToken, Violation
 from effactor.faults._budget import Faults
 from effactor_interpreters.simulation.choices.conditions import Conditions, check_reduction
-from effactor_interpreters.simulation.events.in_flight import ORDERS
+from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
 from effactor_interpreters.simulation.exploration.replay import replay as run_again
 from effactor_interpreters.simulation.reports.diagram import sequence
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 from effactor_interpreters.simulation.strategies import STRATEGIES, strategy_of
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.in_flight import Order
-    from effactor_interpreters.simulation.scenario.run import Run
 
 
 _KNOWN = tuple(signature(Faults).parameters)
@@ -267,8 +265,7 @@ def simulate(
             # About the arguments: what the scenario itself raises is in the verdict.
             raise WrongInput(f"simulate: {str(error).removeprefix('explore: ')}") from None
         except KeyboardInterrupt:
-            of = f"{tried:,} of {schedules:,} schedules"
-            console.error(f"effactor: interrupted after {of}")
+            console.error(f"effactor: interrupted after {tried:,} of {schedules:,} schedules")
             return INTERRUPTED
     seconds = clock.perf_counter() - began
     if as_json:

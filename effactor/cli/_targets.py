@@ -253,10 +253,7 @@ def _kind(value: object) -> str:
 
 
 async def perform(
-    target: Target,
-    system: ActorSystem,
-    lines: Lines | None,
-    count: Callable[[str, str], None],
+    target: Target, system: ActorSystem, lines: Lines | None, count: Callable[[str, str], None]
 ) -> Any:
     """Run a target that `check_runnable` has passed, and count its outcomes if it yields any."""
     made: Any = target.value

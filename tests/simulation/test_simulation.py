@@ -352,7 +352,7 @@ class Asks(Actor[Any]):
         return await self.other.ask("stuck")
 
 
-WAITS = f"test_simulation.py:{Asks.on_receive.__code__.co_firstlineno + 3}"
+WAITS = f"test_simulation.py:{Asks.on_receive.__code__.co_firstlineno + 2}"
 
 
 def test_a_deadlock_is_reported_with_who_waits_for_whom() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -25,7 +25,7 @@ from effactor.errors import (
     MissingAnswer,
     is_one_of,
 )
-from effactor.programs._effects import Perform
+from effactor.programs._effects import Effect, Perform
 from effactor.programs._names import shown
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.programs._sending import (
@@ -37,7 +37,7 @@ from effactor.programs._sending import (
     Unbecome,
     UnstashAll,
 )
-from effactor.programs._services import is_need
+from effactor.programs._services import Needs, is_need
 from effactor.programs._structure import is_program
 from effactor.streams._sources import Open, Wait
 from effactor.streams._stream import unacknowledged
@@ -60,10 +60,6 @@ from effactor_interpreters.fibers.synchronous import EPOCH, without_fibers
 from effactor_interpreters.fibers.timeouts import Sleeping
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from effactor.programs._effects import Effect
-    from effactor.programs._services import Needs
     from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers
     from effactor_interpreters.dry_run.recorder import Recorder

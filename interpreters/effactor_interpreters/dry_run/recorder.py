@@ -8,13 +8,12 @@ from typing import TYPE_CHECKING, Any, Final, Never
 
 from typing_extensions import override
 
-from effactor.errors import Livelock
+from effactor.errors import Deadlock, Livelock
 from effactor.traces._record import Kind, TraceRecord, sentence
 from effactor_interpreters.fibers.signals import FUEL, Abandoned
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
-    from effactor.errors import Deadlock
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.fiber import Fiber
 

@@ -80,8 +80,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         )
     if marked and not takes_sim and not is_async:
         pytest.fail(
-            "a test with pytest.mark.explore must be async or use the fixture sim",
-            pytrace=False,
+            "a test with pytest.mark.explore must be async or use the fixture sim", pytrace=False
         )
     options = item.config.option
     asked = takes_sim or (is_async and item.get_closest_marker("explore") is not None)

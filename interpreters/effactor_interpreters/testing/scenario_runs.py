@@ -30,13 +30,12 @@ from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
 from effactor_interpreters.testing.regressions import Entry, kept
 from effactor_interpreters.testing.scenarios import AsyncFixtures, make_shared, renew, scenario_of
-from effactor_interpreters.testing.session_summary import Progress
+from effactor_interpreters.testing.session_summary import Finding, Progress
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
     from effactor_interpreters.testing.scenarios import TestScenario
-    from effactor_interpreters.testing.session_summary import Finding
 
 _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 """Properties that one test of the suite is to fulfil, and not each."""
@@ -237,11 +236,7 @@ def _replay(
 
 
 def _again(
-    scenario: TestScenario,
-    entry: Entry,
-    settings: dict[str, Any],
-    finding: Finding,
-    test: str,
+    scenario: TestScenario, entry: Entry, settings: dict[str, Any], finding: Finding, test: str
 ) -> Failure | None:
     """Run a kept token; return its failure, or note what is to be said of it."""
     where = f"{test}: the saved token {entry.shown}"

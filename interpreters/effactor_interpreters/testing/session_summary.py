@@ -48,10 +48,7 @@ class Finding:
 def finding_of(data: Mapping[str, Any]) -> Finding:
     """Take a finding out of a report."""
     return Finding(
-        dict(data["hits"]),
-        list(data["notes"]),
-        from_data(data["failed"]),
-        from_data(data["fixed"]),
+        dict(data["hits"]), list(data["notes"]), from_data(data["failed"]), from_data(data["fixed"])
     )
 
 

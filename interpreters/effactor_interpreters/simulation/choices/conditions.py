@@ -7,17 +7,14 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._arguments import number
 from effactor._quoting import quoted
-from effactor.faults._budget import check_faults
-from effactor.faults._fault import KINDS
-from effactor_interpreters.simulation.events.in_flight import check_delivery
+from effactor.faults._budget import Faults, check_faults
+from effactor.faults._fault import KINDS, Kind
+from effactor_interpreters.simulation.events.in_flight import Order, check_delivery
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from effactor.faults._budget import Faults
-    from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.in_flight import Order
 
 
 JITTER: Final = 0.1

@@ -4,7 +4,7 @@ At each point with several options the world asks the tape. Option 0 is always t
 default: the causal chain first, no timer early, no fault. A run is determined by
 its seed and by its deviations, the choices that are not 0.
 
-A position counts the choices between events, and not those of faults, so that a script
+In a script, a position counts the choices between events, and not those of faults, so that it
 fits a run that has no faults among its options.
 """
 

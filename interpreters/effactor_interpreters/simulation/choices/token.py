@@ -13,7 +13,6 @@ included, by which no event can be recognised once a number has shifted.
 from __future__ import annotations
 
 import base64
-import binascii
 import zlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, get_args
@@ -165,7 +164,7 @@ def decode(token: str, scenario: str | None) -> Recording:
     damaged = BadToken(token, "it is damaged; copy the complete token")
     try:
         data = base64.b64decode(text + "=" * (-len(text) % 4), altchars=b"-_", validate=True)
-    except (binascii.Error, ValueError):
+    except ValueError:
         raise damaged from None
     if len(data) < 2 or zlib.crc32(data[:-2]).to_bytes(4, "big")[:2] != data[-2:]:  # noqa: PLR2004
         raise damaged
@@ -242,8 +241,7 @@ class _Reader:
         raise IndexError
 
     def fixed(self, size: int) -> int:
-        part = self._take(size)
-        return int.from_bytes(part, "big")
+        return int.from_bytes(self._take(size), "big")
 
     def text(self) -> str:
         return self._take(self.varint()).decode()

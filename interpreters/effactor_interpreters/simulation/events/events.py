@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from typing_extensions import override
 
-from effactor.traces._record import brief
+from effactor.traces._record import Kind, brief
 from effactor_interpreters.runtime.dispatch.driver import handle
 from effactor_interpreters.runtime.lifecycle.termination import DeathNotice, request_stop
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
@@ -29,16 +29,14 @@ from effactor_interpreters.runtime.messages.system_messages import (
     SystemMessage,
 )
 from effactor_interpreters.runtime.scheduling.states import IDLE
-from effactor_interpreters.simulation.events.timers import ending
+from effactor_interpreters.simulation.events.timers import VirtualTimer, ending
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.traces._record import Kind
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.scheduling.run import Run
-    from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -435,13 +433,7 @@ class Returning:
     __slots__ = ("_notice", "_reply", "_source", "_world", "asker", "sent")
 
     def __init__(
-        self,
-        world: SimulatedWorld,
-        reply: Any,
-        source: str,
-        asker: str,
-        *,
-        notice: Notice = "",
+        self, world: SimulatedWorld, reply: Any, source: str, asker: str, *, notice: Notice = ""
     ) -> None:
         self._world = world
         self._reply = reply

@@ -3,9 +3,6 @@
 `fifo` keeps the order of one sender and one receiver; `causal` also that of a message and
 all that its sender knew of when it was sent (Birman, Joseph, "Reliable Communication in the
 Presence of Failures", 1987); `unordered` keeps none.
-
-Messages from one sender to one receiver stay in order, unless the run says otherwise; all else
-is free.
 """
 
 from __future__ import annotations

@@ -17,20 +17,18 @@ from __future__ import annotations
 
 from gc import get_referents
 from itertools import zip_longest
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor_interpreters.simulation.events.events import Event, Firing, short
+from effactor_interpreters.simulation.events.events import Event, Firing, Key, short
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Sequence
-    from types import FrameType
 
     from effactor.traces._record import Kind
-    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.sandbox.loop import Callback
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor._quoting import quoted, without
+from effactor._quoting import Redact, quoted, without
 from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import for_notebooks
 from effactor_interpreters.simulation.choices.conditions import (
@@ -43,20 +43,18 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_time,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor._quoting import Redact
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.in_flight import Order
-    from effactor_interpreters.simulation.scenario.run import Run, Scenario
 
 
 @dataclass(frozen=True, slots=True)
@@ -381,12 +379,7 @@ def explore(
     trials = Trials(scenario, seed, time, max_steps, conditions, audited)
     if jobs == 1:
         found = search(
-            plan,
-            trials.once,
-            schedules,
-            deadline=deadline,
-            progress=progress,
-            audit=trials.audited,
+            plan, trials.once, schedules, deadline=deadline, progress=progress, audit=trials.audited
         )
     else:
         work = Work(trials, schedules, seed, strategy, budget)

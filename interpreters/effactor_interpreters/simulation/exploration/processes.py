@@ -14,7 +14,7 @@ import signal
 import sys
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from multiprocessing.connection import wait
+from multiprocessing.connection import Connection, wait
 from threading import Thread
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
@@ -26,7 +26,6 @@ from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
-    from multiprocessing.connection import Connection
     from multiprocessing.context import SpawnProcess
 
     from effactor_interpreters.simulation.exploration.trials import Trials

@@ -29,7 +29,7 @@ from effactor_interpreters.simulation.choices.script import (
     identity,
     unnumbered,
 )
-from effactor_interpreters.simulation.choices.token import decode
+from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.events.events import Event, Firing
 from effactor_interpreters.simulation.exploration.trials import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -38,14 +38,12 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, repeat
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario, repeat
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterator, Sequence
 
     from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.token import Recording
-    from effactor_interpreters.simulation.scenario.run import Run, Scenario
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 A = TypeVar("A")

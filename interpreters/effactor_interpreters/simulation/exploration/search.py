@@ -43,7 +43,6 @@ class Found:
         failure: Number, draw and choices of the run that failed in another one.
         unstable: Why the run that failed cannot be repeated; None if it can.
         draw: What was added to the seed of the run that failed.
-        last: The last run, if one happened in this process.
         shared: Objects that actors share, which keep `dpor` from knowing all orders that matter.
     """
 
@@ -63,7 +62,6 @@ class Found:
     failure: tuple[int, int, dict[int, int]] | None = None
     unstable: BaseException | None = None
     draw: int = 0
-    last: Run[Any] | None = None
     shared: tuple[str, ...] = ()
 
     def add(
@@ -126,7 +124,7 @@ def search(
             number += 1
             if wanted is not None and not wanted(number):
                 continue
-            run = found.last = once(chooser, draw)
+            run = once(chooser, draw)
             plan.observe(run.recorded)
             found.drew = found.drew or run.recorded.drew
             found.add(key_of(run), run.steps, run.hits, run.unknown, run.injected, run.allowed)

@@ -1,9 +1,9 @@
 """`Trials`: run, repeat, audit and shrink the schedules of one exploration.
 
-Shrinking, replay and the verdict rely on that. The simulator controls time, order and randomness;
-a scenario can still keep state from run to run, iterate over a set, or read a clock that is not
-virtual. The two runs are compared step by step, because the first difference is close to its
-cause; digests alone would not show it.
+The audit runs a schedule twice, because shrinking, replay and the verdict rely on equal runs. The
+simulator controls time, order and randomness; a scenario can still keep state from run to run,
+iterate over a set, or read a clock that is not virtual. The two runs are compared step by step,
+because the first difference is close to its cause; digests alone would not show it.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from effactor._quoting import class_of, quoted, repr_fields
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
-from effactor.traces._record import sentence
+from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import Following, Retracing
-from effactor_interpreters.simulation.choices.token import decode
-from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.choices.token import TimeMode, decode
+from effactor_interpreters.simulation.events.events import Event, short
 from effactor_interpreters.simulation.exploration.search import without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -38,11 +38,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from effactor.programs._program import Program
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
-    from effactor_interpreters.simulation.choices.token import TimeMode
-    from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
@@ -158,8 +155,7 @@ def check_share(where: str, share: Any) -> float:
     Returns:
         The share; for True and False, all and none.
     """
-    is_number = isinstance(share, int | float)
-    if not is_number or not 0 <= share <= 1:
+    if not isinstance(share, int | float) or not 0 <= share <= 1:
         raise ValueError(
             f"{where}: audit must be a share of the runs, from 0 to 1, got {quoted(share)}"
         )
@@ -181,18 +177,13 @@ def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism
         shorter = min(len(one), len(two))
         return _different(one[shorter:], two[shorter:])
     ends = _end(first), _end(second)
-    if canonical(ends[0]) != canonical(ends[1]):
-        texts = canonical(ends[0]), canonical(ends[1])
+    texts = canonical(ends[0]), canonical(ends[1])
+    if texts[0] != texts[1]:
         return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
-    if (
-        first.recorded.choices != second.recorded.choices
-        or first.recorded.widths != second.recorded.widths
-    ):
-        counts = (
-            f"{len(first.recorded.choices)} choices",
-            f"{len(second.recorded.choices)} choices, or different ones",
-        )
-        return NonDeterminism(*counts, "the possible events", KEPT)
+    made, remade = first.recorded, second.recorded
+    if made.choices != remade.choices or made.widths != remade.widths:
+        found = f"{len(remade.choices)} choices, or different ones"
+        return NonDeterminism(f"{len(made.choices)} choices", found, "the possible events", KEPT)
     return None
 
 
@@ -318,13 +309,21 @@ class Trials:
         """Run one schedule, within `guarded()`."""
         if getattr(chooser, "draws", False):
             chooser = sampled(chooser, self.conditions, f"{self.seed}:{draw}")
+        return self._run(self.scenario, chooser, draw)
+
+    def _run(
+        self, scenario: Any, chooser: Chooser, draw: int, script: Script | None = None
+    ) -> Run[Any]:
+        """Run a scenario; with a script, its faults happen in place of any that are chosen."""
         return run_once(
-            self.scenario,
+            scenario,
             chooser,
             seed=self.seed + draw,
             time=self.time,
             max_steps=self.max_steps,
-            conditions=self.conditions,
+            conditions=self.conditions if script is None else self.conditions.without_choice(),
+            script=script,
+            mode="places",
         )
 
     def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:
@@ -341,7 +340,7 @@ class Trials:
         Returns:
             What was different; None if nothing was.
         """
-        return self._compared(run, draw) if is_due(self.share, number) else None
+        return self.difference(run, draw) if is_due(self.share, number) else None
 
     def difference(self, run: Run[Any], draw: int) -> NonDeterminism | None:
         """Run a schedule a second time.
@@ -349,26 +348,14 @@ class Trials:
         Returns:
             What was different; None if nothing was.
         """
-        with guarded():
-            return self._compared(run, draw)
-
-    def _compared(self, run: Run[Any], draw: int) -> NonDeterminism | None:
         chooser = Following(run.recorded.tape_deviations, strict=True)
-        return difference(run, lambda: self._as_it_was(run, draw, self.scenario, chooser))
+        with guarded():
+            return difference(run, lambda: self._as_it_was(run, draw, self.scenario, chooser))
 
     def _as_it_was(self, earlier: Run[Any], draw: int, scenario: Any, chooser: Chooser) -> Run[Any]:
         """Run a scenario under the conditions of an earlier run, and with its faults."""
-        repeats = earlier.recorded.repeats
-        return run_once(
-            scenario,
-            chooser,
-            seed=self.seed + draw,
-            time=self.time,
-            max_steps=self.max_steps,
-            conditions=self.conditions.without_choice() if repeats else self.conditions,
-            script=earlier.recorded.script.without_plan() if repeats else None,
-            mode="places",
-        )
+        script = earlier.recorded.script.without_plan() if earlier.recorded.repeats else None
+        return self._run(scenario, chooser, draw, script)
 
     def shrunk(
         self, failing: Run[Any], draw: int, deadline: float | None = None
@@ -394,28 +381,15 @@ class Trials:
             )
 
         def steer(chooser: Chooser, script: Script) -> Run[Any]:
-            run = run_once(
-                self.scenario,
-                chooser,
-                seed=self.seed + draw,
-                time=self.time,
-                max_steps=self.max_steps,
-                conditions=self.conditions.without_choice(),
-                script=script,
-                mode="places",
-            )
+            run = self._run(self.scenario, chooser, draw, script)
             run.recorded.repeats = True
             return run
 
         with guarded(), without_gc():
             best, reruns = shrink(
-                failing,
-                again,
-                lambda chooser: self.once(chooser, draw),
-                steer,
-                deadline=deadline,
+                failing, again, lambda chooser: self.once(chooser, draw), steer, deadline=deadline
             )
-            flaw = self._compared(best, draw) if self.share else None
+            flaw = self.difference(best, draw) if self.share else None
             if flaw is not None and best.error is not None:
                 best.error.add_note(f"Some runs of this schedule do not fail like this: {flaw}")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from copy import copy as duplicated
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from effactor.errors import AskLost
 from effactor_interpreters.fibers.synchronous import SECOND
@@ -55,7 +55,7 @@ def lose(world: SimulatedWorld, event: Delivery | Return) -> None:
     """
     world.take_out(event)
     if isinstance(event, Return):
-        reply, target, asker, message = event.reply, event.source, event.target, None
+        reply, target, asker = event.reply, event.source, event.target
         message = getattr(reply, "message", event.subject)
     else:
         if event.reply is None:
@@ -103,22 +103,13 @@ def copy(world: SimulatedWorld, event: Delivery) -> Key:
     No sender waits for the reply to the copy.
     """
     key = (*event.key, "copy")
+    step, seq, item = -event.order[0], world.number(), _again(event.item)
     if type(event) is Taking:
-        envelope = _again(event.item)
-        envelope.place = (-event.order[0], world.number(), key)
-        world.run_step(lambda _: event.cell.accept(envelope))
-        return key
-    made = Delivery(
-        -event.order[0],
-        world.number(),
-        key,
-        event.source,
-        event.cell,
-        _again(event.item),
-        None,
-        urgent=False,
-    )
-    world.under_way.send(made)
+        item.place = (step, seq, key)
+        world.run_step(lambda _: event.cell.accept(item))
+    else:
+        made = Delivery(step, seq, key, event.source, event.cell, item, None, urgent=False)
+        world.under_way.send(made)
     return key
 
 
@@ -166,23 +157,10 @@ def overtake(event: Delivery, following: Delivery) -> None:
     line[0], line[1] = line[1], line[0]
 
 
-_FAULT: Final = "fault: "
-
-
 def perform(
     injector: FaultInjector, world: SimulatedWorld, fault: RecordedFault, about: Event | None
 ) -> bool:
-    """Let a fault happen, between two steps.
-
-    Args:
-        injector: Decides about faults.
-        world: The world.
-        fault: The fault.
-        about: The message that it is about, or None.
-
-    Returns:
-        Whether it could happen: its actor or message may not be there any more.
-    """
+    """Let a fault happen between two steps; return False if its actor or message is gone."""
     state, path = injector.state, fault.target
     if fault.kind in {"crash", "restart"}:
         cell = world.cell_at(path)
@@ -251,8 +229,7 @@ def _on_message(
 def _begin(
     world: SimulatedWorld, fault: RecordedFault, about: Event | None, end: Callable[[], object]
 ) -> None:
-    said = in_words(fault, about).removeprefix(_FAULT)
-    world.note("fault", fault.target, fault.target, said)
+    world.note("fault", fault.target, fault.target, in_words(fault, about))
     if fault.lasting >= 0:
         what = "" if about is None else f" that delayed {about.describe()}"
         what = f"end of the {fault.kind}{what}"

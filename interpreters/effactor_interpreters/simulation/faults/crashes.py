@@ -7,18 +7,16 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.lifecycle.instance import crash
 from effactor_interpreters.runtime.lifecycle.revival import Bystanders, can_revive, revive
-from effactor_interpreters.runtime.messages.envelope import item_of
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, stopped_error
-from effactor_interpreters.simulation.events.events import Delivery
+from effactor_interpreters.simulation.events.events import Delivery, Unstashed
 from effactor_interpreters.simulation.footprints.footprint import process
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.simulation.events.events import Unstashed
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _ASKS: Final = 100

@@ -1,8 +1,8 @@
 """Faults as events that a chooser can take, and their random choice.
 
-A few actors can be parted in few ways, and all are offered. The ways double with each further
-actor, so of more actors some ways are drawn: random ones are halves more or less, which is what
-Jepsen's tests of clusters cut, too.
+A partition can part a few actors in few ways, and all are offered. The ways double with each
+further actor, so of more actors some ways are drawn: random ones are halves more or less, which is
+what Jepsen's tests of clusters cut, too.
 
 Swarm testing: Groce, Zhang, Eide, Chen, Regehr, "Swarm Testing", ISSTA 2012. Each run
 draws which kinds of faults it may have, and how likely they are. These random numbers are apart
@@ -17,17 +17,15 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.faults._fault import BOTH_WAYS, ONE_WAY
-from effactor_interpreters.simulation.events.events import Event, short
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind
+from effactor_interpreters.simulation.events.events import Event, Key, short
 from effactor_interpreters.simulation.faults.state import Cut
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from effactor.faults._fault import Kind
     from effactor.traces._record import Kind as RecordKind
     from effactor_interpreters.simulation.choices.script import Chooser, RecordedFault
-    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.footprints.recorder import Footprints
 
 
@@ -95,7 +93,7 @@ class FaultEvent(Event):
 
     @override
     def describe(self) -> str:
-        return in_words(self.fault, self.about)
+        return f"fault: {in_words(self.fault, self.about)}"
 
 
 class Spared(Event):
@@ -118,15 +116,7 @@ class Spared(Event):
 
 
 def in_words(fault: RecordedFault, about: Event | None = None) -> str:
-    """Say what went wrong.
-
-    Args:
-        about: The message that it is about, or None.
-    """
-    return f"fault: {_said(fault, about)}"
-
-
-def _said(fault: RecordedFault, about: Any) -> str:
+    """Say what went wrong; *about* is the message that it happened to."""
     who = short(fault.target)
     what = "a message" if about is None else _message(about)
     match fault.kind:

@@ -7,12 +7,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
-from effactor.faults._budget import Situation
-from effactor.faults._fault import BOTH_WAYS, ONE_WAY, OUTCOMES
+from effactor.faults._budget import Faults, Situation
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY, OUTCOMES, Fault, Kind, Recorded
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
 from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.simulation.choices.script import RecordedFault, identity
+from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, identity
 from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing
 from effactor_interpreters.simulation.faults.actions import (
     capacity_of,
@@ -27,10 +27,7 @@ from effactor_interpreters.simulation.faults.state import Cut, FaultState
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.faults._budget import Faults
-    from effactor.faults._fault import Fault, Kind, Recorded
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.simulation.choices.script import Mode
     from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.actor_clocks import LocalClock
     from effactor_interpreters.simulation.world.world import SimulatedWorld
@@ -78,10 +75,7 @@ class FaultInjector:
         self._free: frozenset[Kind] = frozenset(
             [*(["drop"] if lossy else []), *(["duplicate"] if duplicating else [])]  # type: ignore[list-item]
         )
-        permitted: set[Kind] = set(self._free)
-        if faults is not None:
-            permitted |= faults.most.keys()
-        self._permitted = permitted
+        self._permitted: set[Kind] = {*self._free, *(() if faults is None else faults.most)}
         self._left = 0 if faults is None else faults.budget
         self._counts: dict[Kind, int] = {}
         self.events: dict[str, int] = {}
@@ -91,8 +85,7 @@ class FaultInjector:
         self._next: Event | None = None
         self._offered: dict[Any, Any] = {}
         self._copies: dict[Any, None] = {}
-        steps = [fault for fault in script if fault.place == "step"]
-        self._script: list[RecordedFault] = steps
+        self._script = [fault for fault in script if fault.place == "step"]
         self._script_within: dict[tuple[Recorded, str, str, int], RecordedFault] = {
             (fault.kind, fault.target, fault.place, fault.at): fault
             for fault in script
@@ -100,25 +93,16 @@ class FaultInjector:
         }
         self._wrong_clocks: tuple[str, ...] = ()
         if faults is not None:
-            skew, drift = faults.skew, faults.drift
-            self._wrong_clocks = (
-                f"{skew!r} 0.0",
-                f"{-skew!r} 0.0",
-                f"0.0 {drift!r}",
-                f"0.0 {-drift!r}",
-            )
+            skews = (f"{faults.skew!r} 0.0", f"{-faults.skew!r} 0.0")
+            self._wrong_clocks = (*skews, f"0.0 {faults.drift!r}", f"0.0 {-faults.drift!r}")
         self._times = [fault for fault in script if fault.place == "time"]
         plan = () if faults is None else faults.plan
         self.planned: tuple[Kind, ...] = tuple(fault.kind for fault in plan)
         self._plan: list[Fault] = [fault for fault in plan if fault.anchor.place == "before event"]
-        self._after: list[RecordedFault] = [
-            *(fault for fault in script if fault.place == "after event"),
-            *(
-                _taken(f, "after event", f.anchor.at)
-                for f in plan
-                if f.anchor.place == "after event"
-            ),
+        after = [
+            _taken(f, "after event", f.anchor.at) for f in plan if f.anchor.place == "after event"
         ]
+        self._after = [fault for fault in script if fault.place == "after event"] + after
         self._plan_within: dict[tuple[Kind, str, str, int], Fault] = {
             (fault.kind, fault.target, fault.anchor.place, fault.anchor.at): fault
             for fault in plan
@@ -223,9 +207,8 @@ class FaultInjector:
                 return True
             self.misaligned.append(fault)
             if self._mode == "strict":
-                text = in_words(fault)
                 found = f"{steps} events, and then {options[0].describe()}"
-                raise NonDeterminism(f"{text} after {fault.at} events", found)
+                raise NonDeterminism(f"fault: {in_words(fault)} after {fault.at} events", found)
         return False
 
     def _realign(self, options: list[Event]) -> bool:
@@ -349,7 +332,7 @@ class FaultInjector:
                     continue
                 # The same again, as long as nothing happens to it, is no other fault.
                 if self._is_new((kind, path), (self.events.get(path, 0), mail)):
-                    self._offer(found, kind, path, lasting=self._lasts(kind))
+                    self._offer(found, kind, path)
 
     def _already_has(self, kind: Kind) -> dict[str, None]:
         return {"pause": self.state.paused, "slow": self.state.slow}.get(kind, {})
@@ -362,17 +345,9 @@ class FaultInjector:
         if kind == "reorder" and next_in_line(event) is None:
             return
         if self._is_new((kind, event.key), True):  # noqa: FBT003 - a mark
-            self._offer(
-                found,
-                kind,
-                event.target,
-                message=identity(event),
-                about=event,
-                lasting=self._lasts(kind),
-            )
+            self._offer(found, kind, event.target, about=event)
 
     def _offer_partitions(self, messages: Sequence[Event], found: list[FaultEvent]) -> None:
-        lasting = self._lasts("partition")
         ends = dict.fromkeys(path for event in messages for path in (event.source, event.target))
         for path in ends:
             cell = self._world.cell_at(path)
@@ -389,14 +364,14 @@ class FaultInjector:
             if any(event.target == path for event in messages):
                 sides.append(f"* {ONE_WAY} {path}")
             for detail in sides:
-                self._offer(found, "partition", path, detail=detail, lasting=lasting)
+                self._offer(found, "partition", path, detail=detail)
         actors = [path for path in self._world.roots() if self._hits("partition", path)]
         seed = f"{self._world.seed}:sides:{self._world.steps}"
         for detail, held in splits(actors, messages, seed):
             self.drew = self.drew or len(actors) > FEW
             if self._is_new(("partition", detail), held):
                 target = min(Cut.read(detail).minority())
-                self._offer(found, "partition", target, detail=detail, lasting=lasting)
+                self._offer(found, "partition", target, detail=detail)
 
     def _is_new(self, what: Any, situation: Any) -> bool:
         if self._offered.get(what) == situation:
@@ -409,12 +384,10 @@ class FaultInjector:
         found: list[FaultEvent],
         kind: Kind,
         target: str,
-        *,
-        message: int = 0,
         about: Event | None = None,
         detail: str = "",
-        lasting: int = -1,
     ) -> None:
+        lasting, message = self._lasts(kind), 0 if about is None else identity(about)
         hit = Cut.read(detail).minority() if kind == "partition" else frozenset((target,))
         if not self._recovers(kind, target, lasting, hit):
             return

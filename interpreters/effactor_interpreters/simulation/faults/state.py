@@ -7,13 +7,12 @@ from typing import TYPE_CHECKING
 
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.simulation.events.events import Delivery, Return
+from effactor_interpreters.simulation.events.events import Delivery, Event, Key, Return
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.simulation.events.events import Event, Key
     from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.actor_clocks import LocalClock
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.events import SCENARIO, Key
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.simulation.events.events import Key
 
 Object: TypeAlias = tuple[Any, ...]
 """Something that steps share, such as `("process", "/account")`."""
@@ -102,6 +102,7 @@ class Footprint:
         return rest
 
 
+@dataclass(slots=True, eq=False)
 class Step:
     """One event that happened, or that never did although it could have.
 
@@ -122,45 +123,15 @@ class Step:
         is_chosen: Whether it is an event; else it is what the scenario does when it goes on.
     """
 
-    __slots__ = (
-        "ahead",
-        "cause",
-        "enabled",
-        "footprint",
-        "is_chosen",
-        "key",
-        "needs_idle",
-        "obstacles",
-        "segment",
-        "since",
-        "target",
-        "was_idle",
-    )
-
-    def __init__(
-        self,
-        key: Key,
-        target: str,
-        footprint: Footprint,
-        cause: int,
-        segment: int,
-        obstacles: tuple[Object, ...],
-        enabled: tuple[Key, ...] = (),
-        *,
-        since: int | None = None,
-        needs_idle: bool = False,
-        was_idle: bool = False,
-        is_chosen: bool = True,
-    ) -> None:
-        self.key: Key = key
-        self.target: str = target
-        self.footprint: Footprint = footprint
-        self.cause: int = cause
-        self.segment: int = segment
-        self.since: int = segment if since is None else since
-        self.obstacles: tuple[Object, ...] = obstacles
-        self.enabled: tuple[Key, ...] = enabled
-        self.needs_idle: bool = needs_idle
-        self.was_idle: bool = was_idle
-        self.is_chosen: bool = is_chosen
-        self.ahead: int = 0
+    key: Key
+    target: str
+    footprint: Footprint
+    cause: int
+    segment: int
+    obstacles: tuple[Object, ...]
+    enabled: tuple[Key, ...] = ()
+    since: int = 0
+    needs_idle: bool = False
+    was_idle: bool = False
+    is_chosen: bool = True
+    ahead: int = 0

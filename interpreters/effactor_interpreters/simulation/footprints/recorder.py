@@ -87,6 +87,8 @@ class Footprints:
             it became impossible, or before the end.
     """
 
+    _world: SimulatedWorld  # from `attach` on, which the world calls when it is made
+
     def __init__(self, surveyed: frozenset[Object] = frozenset()) -> None:
         self.surveyed: frozenset[Object] = surveyed
         self._ordered = surveyed
@@ -111,7 +113,6 @@ class Footprints:
         self._segment = 0
         self._judging = False
         self._judges_by_part = False  # whether `reads=` says what is judged
-        self._world: SimulatedWorld | None = None
         self._owned: dict[int, tuple[Any, str]] = {}  # by address: objects, and an actor's path
 
     def attach(self, world: SimulatedWorld) -> None:
@@ -120,7 +121,7 @@ class Footprints:
 
     def detach(self) -> None:
         """Watch no longer: what happens from now on is not recorded."""
-        if self._world is not None and self._world.footprints is self:
+        if self._world.footprints is self:
             self._close()
             self._current = Footprint()
             self._world.footprints = None
@@ -160,7 +161,6 @@ class Footprints:
     def _close(self) -> None:
         """Complete the footprint of the step that has ended."""
         self._watch_system()
-        assert self._world is not None
         footprint = self._current
         for _, path in sorted(found for found in footprint.writes if found[0] == "process"):
             cell = self._world.cell_at(path)
@@ -198,12 +198,12 @@ class Footprints:
                 self._timers[key] = event.timer
                 self.beats = self.beats or here in self._timed
         for key, event in self._pending.items():
-            if key not in pending and type(event) is Firing:
-                self._forget_timer(event)
             if key not in pending:
                 # A sender gave up, a timer was cancelled: it could have happened before.
                 footprint.writes.add(("event", key))
-                if type(event) is Taking:
+                if type(event) is Firing:
+                    self._forget_timer(event)
+                elif type(event) is Taking:
                     footprint.takes(event.cell)
                 self._miss(event, len(self.steps))
             elif isinstance(event, Delivery) and type(event.reply) is Returning:
@@ -232,7 +232,6 @@ class Footprints:
 
     def _look_at_pool(self, path: str, cell: Cell | None) -> None:
         """Notice that a worker began or ended: its pool hands out the next message by that."""
-        assert self._world is not None
         pool = path.rpartition("/")[0]
         front = self._world.cell_at(pool) if pool else None
         if front is None or type(front.leads) is not PoolRouter:
@@ -250,7 +249,6 @@ class Footprints:
         """Say who was busy until the step that has ended, and is ready for messages now."""
         if not self.steps or self.steps[-1].was_idle:
             return ""
-        assert self._world is not None
         target = self.steps[-1].target
         cell = self._world.cell_at(target)
         return target if cell is not None and cell.state == IDLE else ""
@@ -270,10 +268,10 @@ class Footprints:
             late.reads.add(("event", self._settled[reply]))
         else:
             late.writes.add(process(asker))
-        return Step((asker, "no reply", here), asker, late, here, self._segment, ())
+        segment = self._segment
+        return Step((asker, "no reply", here), asker, late, here, segment, (), since=segment)
 
     def _step(self, event: Event, segment: int, enabled: tuple[Key, ...]) -> Step:
-        assert self._world is not None
         target, cause = _target(event), self._causes.get(event.key, -1)
         footprint = _first(event, self._world.nanoseconds)
         if self._world.time_mode != "async":
@@ -287,7 +285,7 @@ class Footprints:
             segment,
             self._obstacles(event, footprint, cause),
             enabled,
-            since=self._since.get(event.key),
+            since=self._since.get(event.key, segment),
             needs_idle=isinstance(event, Delivery) and not event.urgent,
             was_idle=cell is not None and cell.state == IDLE,
         )
@@ -301,7 +299,6 @@ class Footprints:
         if type(event) is not Firing:
             return (process(_target(event)),)
         # It waits for timers with earlier deadlines, until they fire or are cancelled.
-        assert self._world is not None
         beats = self._world.time_mode != "latency"
         found: list[Object] = [
             ("event", key)
@@ -339,9 +336,11 @@ class Footprints:
         footprint = self._current = Footprint((process(SCENARIO),))
         ended = tuple(process(path) for path in runs)
         footprint.reads.update(ended)
-        index = len(self.steps)
+        index, segment = len(self.steps), self._segment
         key = (SCENARIO, "goes on", index)
-        step = Step(key, SCENARIO, footprint, index - 1, self._segment, ended, is_chosen=False)
+        step = Step(
+            key, SCENARIO, footprint, index - 1, segment, ended, since=segment, is_chosen=False
+        )
         step.ahead = self.steps[-1].ahead if self.steps else 0
         self.steps.append(step)
 
@@ -445,7 +444,6 @@ class Footprints:
                 self._current.reads.add(process(cell.ref.path))
 
     def _watch_system(self) -> None:
-        assert self._world is not None
         current = self._current
         current.reads.add(SYSTEM)
         if self._world.is_ending:

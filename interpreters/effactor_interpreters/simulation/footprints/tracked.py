@@ -18,7 +18,7 @@ from effactor_interpreters.simulation.footprints.footprint import (
 )
 from effactor_interpreters.simulation.sandbox.guard import is_machinery
 from effactor_interpreters.simulation.sandbox.loop import SimulatedFuture
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 
 if TYPE_CHECKING:
     from _collections_abc import dict_items
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.footprints.recorder import Footprints
-    from effactor_interpreters.simulation.sandbox.patches import Patches
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 

@@ -1,8 +1,8 @@
 """`Accesses`: trace which variables, fields and items the user's code uses, and for whom.
 
-The instruction tells where it stands in the source. The expression there names the place, and what
-it names is looked up in the frame; no code of the user's runs for that. So two tasks that use one
-object are known to, whatever each of them calls it.
+Each bytecode instruction tells where it stands in the source. The expression there names the place,
+and what it names is looked up in the frame; no code of the user's runs for that. So two tasks that
+use one object are known to, whatever each of them calls it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import cache
 from inspect import getattr_static
 from traceback import walk_tb
-from types import CodeType, MemberDescriptorType
+from types import CodeType, FrameType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 
 from typing_extensions import override
@@ -28,7 +28,6 @@ from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
-    from types import FrameType
 
 
 Scopes: TypeAlias = "Mapping[tuple[CodeType, str], CodeType]"
@@ -208,7 +207,7 @@ def _text(frame: FrameType, node: ast.expr) -> str:
 
 _MOST: Final = 5000  # accesses: to trace them takes 0.1 s
 
-_SIMULATOR: Final = __file__.rpartition("reports")[0]
+_SIMULATOR: Final = __file__.rpartition("reports")[0]  # the folder `simulation`
 _is_users = cache(is_users)
 _SENDS: Final = InFlight.send.__code__
 _ARRIVES: Final = (Delivery.happen.__code__, Taking.happen.__code__)

@@ -13,16 +13,14 @@ import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.script import Following, UniformRandom
-from effactor_interpreters.simulation.reports.accesses import Accesses, calls_in
+from effactor_interpreters.simulation.choices.script import Chooser, Following, UniformRandom
+from effactor_interpreters.simulation.reports.accesses import Access, Accesses, Call, calls_in
 from effactor_interpreters.simulation.reports.explain import place
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.reports.accesses import Access, Call
     from effactor_interpreters.simulation.scenario.run import Run
 
 _RUNS: Final = 20  # at random
@@ -140,15 +138,8 @@ def _conflicts(used: Sequence[Access], used_by: str, raisers: set[int]) -> Itera
                 f"{use.line}; {change.who} changed it in between, at {change.line}"
             )
         is_checked = any(c.number in raisers for later in used[last + 1 :] for c in later.calls)
-        yield _Conflict(
-            text,
-            raises,
-            is_checked,
-            is_tested,
-            used[begins].choices - 1,
-            used[is_there].choices,
-            sentence,
-        )
+        choices = used[begins].choices - 1, used[is_there].choices
+        yield _Conflict(text, raises, is_checked, is_tested, *choices, sentence)
 
 
 def _read_before(used: Sequence[Access], last: int) -> tuple[int, Call, Call] | None:

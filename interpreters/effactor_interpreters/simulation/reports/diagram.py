@@ -1,10 +1,10 @@
 """Draw a trace as a sequence diagram in plain text, for terminals.
 
-A round is a group of successive records that comes again at once.
+A round is a group of successive records that comes again at once; `fold` draws it only once.
 
-None of them is an event: a message to a stopped actor is never sent, and an ask that would close a
-circle of waits is taken back at once. So the trace, and with it the digest of a run, is without
-them. But a failure may be about nothing else.
+Dead letters and the waits of a deadlock are no events: a message to a stopped actor is never sent,
+and an ask that would close a circle of waits is taken back at once. So the trace, and with it the
+digest of a run, is without them. But a failure may be about nothing else, so diagrams add them.
 """
 
 from __future__ import annotations

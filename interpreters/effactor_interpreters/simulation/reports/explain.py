@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Final
 from effactor._quoting import one_line, text_of, without_addresses
 from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import to_mermaid
-from effactor.traces._record import brief, sentence
+from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL
-from effactor_interpreters.simulation.events.events import Delivery, Firing, Return, short
+from effactor_interpreters.simulation.events.events import Delivery, Event, Firing, Return, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.diagram import (
     DRAWN,
@@ -35,8 +35,6 @@ from effactor_interpreters.simulation.sandbox.guard import in_traceback, is_mach
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
 
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.exploration.explore import Failure
     from effactor_interpreters.simulation.exploration.trials import Watched
 
@@ -48,7 +46,7 @@ EARLIER: Final = ": the timer fired before other work finished"
 """How they end if it was a sleep or a task."""
 
 
-def in_words(_step: int, event: Event, default: Event) -> str:
+def in_words(event: Event, default: Event) -> str:
     """Say how one choice differed from the default order.
 
     Returns:
@@ -220,14 +218,8 @@ def page_of(failure: Failure, watch: Callable[[str, Collection[str]], Watched]) 
         )
     where = "" if isinstance(failure.error, Violation) else place(failure.error)
     finding, *rest = without_addresses(_finding(failure.error)).splitlines()
-    how = [
-        *rest,
-        _how(failure),
-        *failure.deviations,
-        *_hint(failure),
-        *_notes(failure.error),
-        where,
-    ]
+    how = [*rest, _how(failure), *failure.deviations, *_hint(failure)]
+    how += [*_notes(failure.error), where]
     usual = _never(failure) or "it fails in the default order"
     return page(
         f"{failure.scenario} \N{MIDDLE DOT} Python {python_version()}",
@@ -314,12 +306,8 @@ def _counted(failure: Failure) -> str:
 
 def _hint(failure: Failure) -> list[str]:
     if any(text.endswith((EARLIER, EARLY)) for text in failure.deviations):
-        return [
-            (
-                "    if your system always finishes this work before the timer, explore with "
-                'time="latency"'
-            )
-        ]
+        when = "if your system always finishes this work before the timer"
+        return [f'    {when}, explore with time="latency"']
     return []
 
 

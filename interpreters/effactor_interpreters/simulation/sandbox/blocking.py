@@ -16,11 +16,10 @@ from weakref import ref
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 
 if TYPE_CHECKING:
     from effactor.errors import Deadlock
-    from effactor_interpreters.simulation.sandbox.patches import Patches
 
 _make_lock = threading.Lock
 _RealLock: Final = type(_make_lock())

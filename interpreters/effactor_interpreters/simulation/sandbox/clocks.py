@@ -16,12 +16,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
@@ -36,13 +35,12 @@ def _nanoseconds(world: SimulatedWorld) -> int:
     return world.clocks.monotonic_nanoseconds()
 
 
+_COUNTERS: Final = ("monotonic", "perf_counter", "process_time", "thread_time")
 _CLOCKS: Final[tuple[tuple[str, Callable[[SimulatedWorld], Any]], ...]] = (
     ("time", lambda w: w.clocks.wall_seconds()),
     ("time_ns", lambda w: w.clocks.wall_nanoseconds()),
-    *((name, _seconds) for name in ("monotonic", "perf_counter")),
-    *((name, _seconds) for name in ("process_time", "thread_time")),
-    *((f"{name}_ns", _nanoseconds) for name in ("monotonic", "perf_counter")),
-    *((f"{name}_ns", _nanoseconds) for name in ("process_time", "thread_time")),
+    *((name, _seconds) for name in _COUNTERS),
+    *((f"{name}_ns", _nanoseconds) for name in _COUNTERS),
 )
 
 

@@ -11,12 +11,11 @@ from functools import lru_cache
 from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
 
 _GREGORIAN: Final = 0x01B21DD213814000
 """Intervals of 100 ns between the epochs of UUIDs and of Unix (RFC 9562, 5.1)."""

@@ -188,21 +188,10 @@ def _refused(real: Callable[..., Any], call: str, advice: str = "") -> Any:
     def refuse(*args: Any, **kwargs: Any) -> Any:
         if current_world() is None:
             return real(*args, **kwargs)
-        raise escape(call, advice)
-
-    return refuse
-
-
-def _refused_run(real: Callable[..., Any], call: str) -> Any:
-    """Refuse a loop within the simulation's own, which runs already."""
-
-    def refuse(*args: Any, **kwargs: Any) -> Any:
-        if current_world() is None:
-            return real(*args, **kwargs)
         for given in args:
             if inspect.iscoroutine(given):
                 given.close()  # otherwise, Python warns that it was never awaited
-        raise escape(call, AWAIT_IT)
+        raise escape(call, advice)
 
     return refuse
 
@@ -258,34 +247,27 @@ def _install(patches: Patches) -> None:
     patches.put(asyncio.Lock, "_locked", _Locked())
     entropy.install(patches)
     blocking.install(patches)
+
+    def refuse(owner: Any, name: str, call: str = "", advice: str = "") -> None:
+        call = call or f"{owner.__name__}.{name}"
+        patches.put(owner, name, _refused(getattr(owner, name), call, advice))
+
     for name in _SOCKET_METHODS:
-        real = getattr(socket.socket, name)
-        patches.put(socket.socket, name, _refused(real, f"socket.{name}"))
+        refuse(socket.socket, name)
     for name in _NAME_SERVICE:
-        patches.put(socket, name, _refused(getattr(socket, name), f"socket.{name}"))
-    patches.put(
-        multiprocessing.process.BaseProcess,
-        "start",
-        _refused(multiprocessing.process.BaseProcess.start, "Process.start"),
-    )
-    start_new_thread = _refused(_thread.start_new_thread, "start_new_thread")
-    patches.put(_thread, "start_new_thread", start_new_thread)
-    patches.put(threading.Thread, "start", _refused(threading.Thread.start, "Thread.start"))
-    for executor in (
-        concurrent.futures.ThreadPoolExecutor,
-        concurrent.futures.ProcessPoolExecutor,
-    ):
-        call = f"{executor.__name__}.submit"
-        patches.put(executor, "submit", _refused(executor.submit, call))
-    patches.put(
-        subprocess.Popen, "__init__", _refused(subprocess.Popen.__init__, "subprocess.Popen")
-    )
-    patches.put(asyncio, "run", _refused_run(asyncio.run, "asyncio.run"))
-    for owner, name in ((asyncio.Runner, "run"), (asyncio.BaseEventLoop, "run_until_complete")):
-        patches.put(owner, name, _refused_run(getattr(owner, name), f"{owner.__name__}.{name}"))
+        refuse(socket, name)
     for name in _PROCESSES:
         if hasattr(os, name):
-            patches.put(os, name, _refused(getattr(os, name), f"os.{name}"))
+            refuse(os, name)
+    refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
+    refuse(subprocess.Popen, "__init__", "subprocess.Popen")
+    refuse(_thread, "start_new_thread", "start_new_thread")
+    refuse(threading.Thread, "start")
+    refuse(concurrent.futures.ThreadPoolExecutor, "submit")
+    refuse(concurrent.futures.ProcessPoolExecutor, "submit")
+    refuse(asyncio, "run", advice=AWAIT_IT)
+    refuse(asyncio.Runner, "run", advice=AWAIT_IT)
+    refuse(asyncio.BaseEventLoop, "run_until_complete", advice=AWAIT_IT)
     patches.put_names(_keeps_its_names)
 
 
@@ -297,7 +279,7 @@ def in_traceback(error: BaseException) -> str:
     """Name the functions of a recursion that Python has ended.
 
     Returns:
-        Text such as `endless recursion: walk calls itself`; empty for another error.
+        Text such as `infinite recursion: walk calls itself`; empty for another error.
     """
     if not isinstance(error, RecursionError):
         return ""

@@ -1,7 +1,30 @@
 """`SimulatedLoop`: an asyncio event loop on virtual time, for `async def` handlers.
 
-Tasks and handlers that are ready, and timers, are events of the simulated world like all others.
-Sockets, subprocesses, signals and executors are refused.
+The loop never runs by itself. Tasks and futures are asyncio's own classes, and `_schedule` sorts
+what they give to `call_soon` by whose code it is:
+
+* A task or handler that goes on, and a callback of the user or of a library: an event of the world,
+  so that the order is a choice.
+* asyncio's callbacks by which one future settles another: at once, within this step (`ready`).
+* effactor's own callbacks: no event, but they wait for the tasks that became ready before them, as
+  on a live loop (`_in_turn`).
+
+The last two are recognised by the file of their code, so no code of a user may lie in effactor's
+folders.
+
+Invariants:
+
+* Nothing depends on addresses: futures and tasks hash by a number, because asyncio keeps them in
+  sets. A task's path comes from its coroutine and its maker, and is the same in every schedule.
+* Sockets, subprocesses, signals and executors raise `EscapedEffect`, and so does a nested run.
+* After `shut`, nothing is scheduled any more.
+
+Rejected:
+
+* Shuffling all callbacks: asyncio promises their order, so correct programs would fail, and tokens
+  would depend on how many callbacks a version of Python uses.
+* Holding tasks strongly: asyncio does not, and reports an error that nobody awaited when the task
+  is collected.
 """
 
 from __future__ import annotations
@@ -25,13 +48,12 @@ from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT
+from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT, VirtualTimer
 from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 
-    from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 T = TypeVar("T")
@@ -417,9 +439,6 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
     def get_task_factory(self) -> None:
         return None
 
-    def _refuse(self, name: str) -> NoReturn:
-        raise escape(f"loop.{name}")
-
     @override
     def run_forever(self) -> NoReturn:
         raise escape("loop.run_forever", AWAIT_IT)
@@ -432,8 +451,8 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
 
 
 def _refusal(name: str) -> Any:
-    def refuse(self: SimulatedLoop, *_args: object, **_kwargs: object) -> NoReturn:
-        self._refuse(name)  # pyright: ignore[reportPrivateUsage]
+    def refuse(*_args: object, **_kwargs: object) -> NoReturn:
+        raise escape(f"loop.{name}")
 
     return refuse
 

@@ -158,7 +158,7 @@ class Oracles:
             name: The name of the condition in reports.
         """
         a_predicate("sim.goal", "predicate", predicate)
-        self._finally.append(Goal(name or name_of(predicate), predicate))
+        self._finally.append(Goal(name or name_of(predicate), (), predicate))
 
     def no_dead_letters(self) -> None:
         """Check that there are no dead letters at the end of the run."""
@@ -169,7 +169,7 @@ class Oracles:
             envelopes = [each for of_system in found for each in of_system]
             return [f"{quoted(each.message)} to {each.target}" for each in envelopes]
 
-        self._finally.append(Quiet("no_dead_letters", "no dead letters", left))
+        self._finally.append(Quiet("no dead letters", (), "no_dead_letters", left))
 
     def no_leaks(self, *, besides: Iterable[ActorRef[Any]] = ()) -> None:
         """Check that all actors that programs and handlers have started are stopped at the end.
@@ -189,7 +189,7 @@ class Oracles:
                 if not any(f"{cell.ref.path}/".startswith(f"{path}/") for path in kept)
             ]
 
-        self._finally.append(Quiet("no_leaks", "no leaked actors", left))
+        self._finally.append(Quiet("no leaked actors", (), "no_leaks", left))
 
     def no_failures(self) -> None:
         """Check that no handler raised an exception that no sender received.
@@ -198,7 +198,7 @@ class Oracles:
         there is none. This check also counts exceptions that `allow` or a supervisor strategy
         names.
         """
-        self._finally.append(Quiet("no_failures", "no failures", lambda: self._world.failures))
+        self._finally.append(Quiet("no failures", (), "no_failures", lambda: self._world.failures))
 
     def allow(self, *errors: type[BaseException]) -> None:
         """Allow exceptions that no sender or task receives.

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.consistency._history import History
+from effactor.consistency._history import History, Outcome
 from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.consistency._history import Outcome
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -53,6 +53,7 @@ def name_of(predicate: Any) -> str:
     return str(name)
 
 
+@dataclass(eq=False)
 class Property:
     """Something that is checked after each step, or at the end.
 
@@ -61,9 +62,8 @@ class Property:
         reads: Paths of the actors whose state it reads; empty if that was not said.
     """
 
-    def __init__(self, name: str, reads: tuple[str, ...]) -> None:
-        self.name: str = name
-        self.reads: tuple[str, ...] = reads
+    name: str
+    reads: tuple[str, ...]
 
     def look(self, world: SimulatedWorld) -> None:
         """Check it after a step."""
@@ -72,108 +72,92 @@ class Property:
         """Check it when everything has settled."""
 
 
+@dataclass(eq=False)
 class Always(Property):
     """Something that is true after every step."""
 
-    def __init__(self, name: str, reads: tuple[str, ...], holds: Callable[[], Any]) -> None:
-        super().__init__(name, reads)
-        self._holds = holds
+    holds: Callable[[], Any]
 
     @override
     def look(self, world: SimulatedWorld) -> None:
-        if not self._holds():
+        if not self.holds():
             raise Violation("always", self.name, world.steps)
 
 
+@dataclass(eq=False)
 class Eventually(Property):
     """Something that is true at some time, perhaps within a number of seconds."""
 
-    def __init__(
-        self,
-        name: str,
-        reads: tuple[str, ...],
-        holds: Callable[[], Any],
-        begun: int,
-        within: float | None,
-    ) -> None:
-        super().__init__(name, reads)
-        self._holds = holds
-        self._within = within
-        self._deadline = None if within is None else begun + round(within * SECOND)
-        self._held = False
+    holds: Callable[[], Any]
+    begun: int  # in nanoseconds
+    within: float | None
+    held: bool = False
 
     @override
     def look(self, world: SimulatedWorld) -> None:
-        if self._held:
+        if self.held:
             return
-        if self._deadline is not None and world.nanoseconds > self._deadline:
+        if _is_over(self.within, self.begun, world):
             # Whatever is true now was false when the time was over.
             self.at_the_end(world)
-        self._held = bool(self._holds())
+        self.held = bool(self.holds())
 
     @override
     def at_the_end(self, world: SimulatedWorld) -> None:
-        if not self._held:
-            raise Violation("eventually", self.name, world.steps, within=self._within)
+        if not self.held:
+            raise Violation("eventually", self.name, world.steps, within=self.within)
 
 
+@dataclass(eq=False)
 class LeadsTo(Property):
     """A cause that always has an effect."""
 
-    def __init__(
-        self,
-        name: str,
-        reads: tuple[str, ...],
-        cause: Callable[[], Any],
-        effect: Callable[[], Any],
-        within: float | None,
-    ) -> None:
-        super().__init__(name, reads)
-        self._cause = cause
-        self._effect = effect
-        self._within = within
-        self._limit = None if within is None else round(within * SECOND)
-        self._since: tuple[int, int] | None = None  # step and time of a cause without effect
+    cause: Callable[[], Any]
+    effect: Callable[[], Any]
+    within: float | None
+    since: tuple[int, int] | None = None  # step and time of a cause without effect
 
     @override
     def look(self, world: SimulatedWorld) -> None:
-        since, limit = self._since, self._limit
-        if since is not None and limit is not None and world.nanoseconds - since[1] > limit:
+        since = self.since
+        if since is not None and _is_over(self.within, since[1], world):
             self.at_the_end(world)  # an effect that comes now comes too late
-        if self._effect():
-            self._since = None
-        elif since is None and self._cause():
-            self._since = world.steps, world.nanoseconds
+        if self.effect():
+            self.since = None
+        elif since is None and self.cause():
+            self.since = world.steps, world.nanoseconds
 
     @override
     def at_the_end(self, world: SimulatedWorld) -> None:
-        if self._since is not None:
-            raise Violation("leads_to", self.name, self._since[0], within=self._within)
+        if self.since is not None:
+            raise Violation("leads_to", self.name, self.since[0], within=self.within)
 
 
+@dataclass(eq=False)
 class Goal(Property):
     """Something that is true in the end."""
 
-    def __init__(self, name: str, holds: Callable[[], Any]) -> None:
-        super().__init__(name, ())
-        self._holds = holds
+    holds: Callable[[], Any]
 
     @override
     def at_the_end(self, world: SimulatedWorld) -> None:
-        if not self._holds():
+        if not self.holds():
             raise Violation("goal", self.name, world.steps)
 
 
+@dataclass(eq=False)
 class Quiet(Property):
     """A list that must be empty at the end, such as that of dead letters."""
 
-    def __init__(self, kind: str, name: str, left: Callable[[], list[str]]) -> None:
-        super().__init__(name, ())
-        self._kind = kind
-        self._left = left
+    kind: str
+    left: Callable[[], list[str]]
 
     @override
     def at_the_end(self, world: SimulatedWorld) -> None:
-        left = self._left()
+        left = self.left()
         if left:
-            raise Violation(self._kind, self.name, world.steps, ", ".join(left[:_SHOWN]))
+            raise Violation(self.kind, self.name, world.steps, ", ".join(left[:_SHOWN]))
+
+
+def _is_over(within: float | None, begun: int, world: SimulatedWorld) -> bool:
+    return within is not None and world.nanoseconds - begun > round(within * SECOND)

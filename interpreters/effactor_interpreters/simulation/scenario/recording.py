@@ -127,20 +127,12 @@ _EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]
 
 # Operations with an effect: before or after each of them an actor may crash.
 _RISKY: frozenset[type[Any]] = frozenset(
-    (
-        *_EFFECTS,
-        *COORDINATION,
-        *(ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn),
-        *(StartChild, Stash),
-    )
-)
+    (*_EFFECTS, *COORDINATION, ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn)
+) | {StartChild, Stash}
 
 # Noted before they are performed: what they lead to comes after them.
 _NOTED_FIRST: frozenset[Kind] = frozenset(
-    (
-        *("join", "watch", "unwatch", "sleep", "log", "call", "lookup"),
-        *("schedule", "cancel"),
-    )
+    ("join", "watch", "unwatch", "sleep", "log", "call", "lookup", "schedule", "cancel")
 )
 
 _ABOUT_LIVES: frozenset[Kind] = frozenset(("join", "watch", "unwatch"))
@@ -253,7 +245,7 @@ def operations_of(world: SimulatedWorld) -> dict[type[Any], Any]:
 
 def _coordinated(operation: Any) -> str:
     """Name the queue, semaphore or the like of an operation: equal in all runs, if not unique."""
-    for name in ("deferred", "queue", "semaphore", "state"):
+    for name in ("deferred", "queue", "semaphore"):
         found = getattr(operation, name, None)
         if found is not None:
             return f"{name} {found.describe()}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Iterable
 from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, Generic, TypeAlias, overload
 
@@ -38,8 +38,6 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation, per
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Iterable
-
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
@@ -141,13 +139,9 @@ class Run(Generic[A]):
     def trace(self) -> Trace:
         """The events of the run, in order."""
         if self._trace is None:
+            numbered = enumerate(self._world.records, 1)
             self._trace = Trace(
-                tuple(
-                    TraceRecord(number, kind, source, target, subject, nanoseconds / 1e9)
-                    for number, (kind, source, target, subject, nanoseconds) in enumerate(
-                        self._world.records, 1
-                    )
-                )
+                tuple(TraceRecord(n, *each[:4], each[4] / 1e9) for n, each in numbered)
             )
         return self._trace
 
@@ -200,7 +194,7 @@ class Run(Generic[A]):
         """The choices that were not the default, and the faults, in words."""
         from effactor_interpreters.simulation.reports.explain import in_words
 
-        said = [(each[0], in_words(*each)) for each in self._world.options.deviations]
+        said = [(step, in_words(*events)) for step, *events in self._world.options.deviations]
         said += [(step, fault.describe()) for step, fault in self._world.faults_in_words]
         return tuple(text for _, text in sorted(said, key=lambda each: each[0]))
 
@@ -234,30 +228,19 @@ def run_once(
     Args:
         script: Faults to repeat; the chooser repeats its deviations.
     """
-    # In a copy, so that what a run does to context variables ends with it.
-    return copy_context().run(
-        _run_once, scenario, chooser, seed, time, max_steps, conditions, script, mode
-    )
-
-
-def _run_once(
-    scenario: Program[Any, Any] | Callable[[Simulation], Any],
-    chooser: Chooser,
-    seed: int,
-    time: TimeMode,
-    max_steps: int,
-    conditions: Conditions,
-    script: Script | None,
-    mode: Mode,
-) -> Run[Any]:
     refuels = max(1, max_steps // _STEPS_PER_REFUEL)
     world = SimulatedWorld(
         Tape(chooser), seed, time, refuels, conditions.delivery, conditions.jitter
     )
-    decides.set(world.buggify)
     repeated = () if script is None else script.faults
     if conditions is not CALM or repeated:
         world.expect_faults(conditions, repeated, mode)
+    # In a copy, so that what a run does to context variables ends with it.
+    return copy_context().run(_run_in, world, scenario, max_steps)
+
+
+def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
+    decides.set(world.buggify)
     value: Any = None
     error: BaseException | None = None
     patches = Patches()

@@ -6,7 +6,7 @@ import asyncio
 import inspect
 import logging
 from collections import Counter
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, Unpack, override
@@ -14,7 +14,7 @@ from typing_extensions import TypeVar, Unpack, override
 from effactor._arguments import number, seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, binding_of
-from effactor.actors._spawn_options import props
+from effactor.actors._spawn_options import SpawnOptions, props
 from effactor.errors import ActorNotFound, Deadlock, Livelock
 from effactor.faults._fault import check_clock, sides_of
 from effactor.programs._exits import Interrupted
@@ -29,7 +29,7 @@ from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.runtime.scheduling.run import Run
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.faults.state import Cut
+from effactor_interpreters.simulation.faults.state import Cut, FaultState
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 from effactor_interpreters.simulation.scenario.oracles import Oracles
 from effactor_interpreters.simulation.scenario.recording import operations_of
@@ -38,11 +38,8 @@ from effactor_interpreters.simulation.world.wait_graph import deadlock, waiting
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
-    from contextvars import Context
 
     from effactor.actors._actor import Actor
-    from effactor.actors._spawn_options import SpawnOptions
-    from effactor_interpreters.simulation.faults.state import FaultState
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -154,7 +151,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         self._judge()
 
     def _come_to_rest(self, is_met: Callable[[], bool] | None = None) -> None:
-        """Let everything happen until it has settled, as `world.rounds` defines it.
+        """Let everything happen until it has settled, as `Rounds` defines it.
 
         Args:
             is_met: Tells whether the properties of the end hold. Those that do not get more time,
@@ -536,13 +533,5 @@ class Simulation(Oracles, metaclass=_SimulationType):
 def perform(
     simulation: Simulation, scenario: Program[Any, Any] | Callable[[Simulation], Any]
 ) -> Any:
-    """Run a whole scenario, for `simulate` and `explore`.
-
-    Args:
-        simulation: A new simulation.
-        scenario: A program, or a function of the simulation.
-
-    Returns:
-        The result of the scenario.
-    """
+    """Run a whole scenario, for `simulate` and `explore`."""
     return simulation._perform(scenario)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]

@@ -20,21 +20,17 @@ from effactor._quoting import one_line
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.programs._program import Program
 from effactor.traces._canonical import canonical
-from effactor.traces._record import brief
-from effactor_interpreters.simulation.choices.script import Following
-from effactor_interpreters.simulation.events.events import SCENARIO, Beginning, short
-from effactor_interpreters.simulation.footprints.footprint import process
+from effactor.traces._record import TraceRecord, brief
+from effactor_interpreters.simulation.choices.script import Chooser, Following, Script
+from effactor_interpreters.simulation.events.events import SCENARIO, Beginning, Event, short
+from effactor_interpreters.simulation.footprints.footprint import Object, process
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.reports.explain import first
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
-    from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
-    from effactor_interpreters.simulation.choices.script import Chooser, Script
-    from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.footprints.footprint import Object
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -258,9 +254,8 @@ def _went_wrong(run: Run[Any]) -> Iterator[str]:
 
 
 def _same(one: TraceRecord, other: TraceRecord) -> bool:
-    return (one.kind, one.source, one.target, canonical(one.subject)) == (
-        *(other.kind, other.source, other.target, canonical(other.subject)),
-    )
+    same = (one.kind, one.source, one.target) == (other.kind, other.source, other.target)
+    return same and canonical(one.subject) == canonical(other.subject)
 
 
 def _first_outcome(failing: Trace, passing: Trace) -> str | None:

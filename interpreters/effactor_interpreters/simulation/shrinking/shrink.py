@@ -1,33 +1,32 @@
 """Shrink a failing run: to the fewest faults, then deviations, then steps.
 
-Actors share nothing, so the outcome of a run depends only on the order in which each actor receives
-its messages. How the steps of several actors interleave makes no difference, and a strategy that
-draws at random changes it everywhere. Of the equivalent orders, the one with the fewest changes is
-the easiest to read: Jalbert, Sen, "A Trace Simplification Technique for Effective Debugging of
-Concurrent Programs", FSE 2010.
-
 Delta debugging (Zeller, Hildebrandt, "Simplifying and Isolating Failure-Inducing Input",
 2002) over faults and deviations; what is taken out is replaced by the default, never by a
 random choice. Then the events are brought nearer to the default order (`reorder`), after which
 more may be left out. The runs that are left in the budget go into a search through all tapes with
 fewer deviations.
+
+Actors share nothing, so the outcome of a run depends only on the order in which each actor receives
+its messages. How the steps of several actors interleave makes no difference, and a strategy that
+draws at random changes it everywhere. Of the equivalent orders, the one with the fewest changes is
+the easiest to read: Jalbert, Sen, "A Trace Simplification Technique for Effective Debugging of
+Concurrent Programs", FSE 2010.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.script import Retracing, Script
+from effactor_interpreters.simulation.choices.script import Chooser, Mode, Retracing, Script
 from effactor_interpreters.simulation.strategies.strategy import Deviations
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor_interpreters.simulation.choices.script import Chooser, Mode
     from effactor_interpreters.simulation.events.events import Event, Key
     from effactor_interpreters.simulation.scenario.run import Run
 
@@ -143,48 +142,40 @@ def shrink(
     return shrinking.best, shrinking.taken
 
 
+@dataclass(slots=True, eq=False)
 class _Shrinking:
     """The smallest failing run so far, and how many runs it took to find it."""
 
-    def __init__(
-        self,
-        failing: Run[Any],
-        repeat: Callable[[Script, Mode], Run[Any]],
-        run: Callable[[Chooser], Run[Any]],
-        steer: Callable[[Chooser, Script], Run[Any]],
-        budget: int,
-        deadline: float | None,
-    ) -> None:
-        self.best = failing
-        self._repeat = repeat
-        self._run = run
-        self._steer = steer
-        self.taken: int = 0
-        self._steps = 0  # in all of them
-        self._budget = budget
-        self._deadline = deadline
+    best: Run[Any]
+    repeat: Callable[[Script, Mode], Run[Any]]
+    run: Callable[[Chooser], Run[Any]]
+    steer: Callable[[Chooser, Script], Run[Any]]
+    budget: int
+    deadline: float | None
+    taken: int = 0
+    steps: int = 0  # in all of them
 
     @property
     def left(self) -> int:
         """How many runs may still be tried."""
-        is_late = self._deadline is not None and perf_counter() >= self._deadline
-        return 0 if is_late or self._steps >= STEPS else self._budget - self.taken
+        is_late = self.deadline is not None and perf_counter() >= self.deadline
+        return 0 if is_late or self.steps >= STEPS else self.budget - self.taken
 
     def attempt(self, script: Script) -> bool:
         """Try a script: at its places, and where these have moved, by the events' identity."""
         if self.left <= 0:
             return False
         self.taken += 1
-        run = self._repeat(script, "places")
+        run = self.repeat(script, "places")
         if self._accept(run):
             return True
         if not run.misaligned or self.left <= 0:
             return False
         self.taken += 1
-        return self._accept(self._repeat(script, "guided"))
+        return self._accept(self.repeat(script, "guided"))
 
     def _accept(self, run: Run[Any]) -> bool:
-        self._steps += run.steps
+        self.steps += run.steps
         if not same_finding(run.error, self.best.error) or _size(run) >= _size(self.best):
             return False
         self.best = run
@@ -236,10 +227,10 @@ class _Shrinking:
             return False
         self.taken += 3
         noting = Noting(Retracing(script, "places"))
-        self._steer(noting, script)
+        self.steer(noting, script)
         before = self.best
         for removing in (True, False):
-            self._accept(self._steer(Reordering(noting.events, removing=removing), script))
+            self._accept(self.steer(Reordering(noting.events, removing=removing), script))
         return self.best is not before
 
     def search(self) -> None:
@@ -249,7 +240,7 @@ class _Shrinking:
             if (tapes.bound or 0) + 2 > sum(_size(self.best)[:2]):
                 return  # the tapes that come now are no shorter than the best run
             self.taken += 1
-            run = self._run(tapes.propose().chooser)
+            run = self.run(tapes.propose().chooser)
             tapes.observe(run.recorded)
             # The rest of a level is no shorter, but there may be a fault less in it.
             if self._accept(run) and not self._script.faults:

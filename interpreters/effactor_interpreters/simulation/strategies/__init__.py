@@ -5,7 +5,7 @@ Every strategy proposes a chooser for each run and sees afterwards what the run 
 
 Belongs here: ways to choose between events, random or systematic.
 Does not belong here: which events are possible (that is in `events.in_flight`); the loop that runs
-the proposals (that is in `exploration.search`); random faults (they are in `faults.swarm`).
+the proposals (that is in `exploration.search`); random faults (they are in `faults.events`).
 """
 
 from __future__ import annotations
@@ -21,12 +21,11 @@ from effactor_interpreters.simulation.strategies.randomized import (
     ProbabilisticConcurrencyTesting,
     Random,
 )
-from effactor_interpreters.simulation.strategies.strategy import Deviations, Exhaustive
+from effactor_interpreters.simulation.strategies.strategy import Deviations, Exhaustive, Strategy
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 STRATEGIES: Final[dict[str, Callable[[int], Strategy]]] = {
     "portfolio": Portfolio,

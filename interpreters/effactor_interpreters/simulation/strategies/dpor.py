@@ -1,48 +1,52 @@
 """The strategy `dpor`, dynamic partial-order reduction: one run per order of conflicts.
 
-A sequence of events that reverses a race is kept as a whole, as in the wakeup trees of Abdulla,
-Aronis, Jonsson, Sagonas, "Source Sets: A Foundation for Optimal Dynamic Partial Order Reduction",
-Journal of the ACM, 2017. So a run shows nothing new only if the search did not know what an event
-touches that had not happened yet.
+Two steps conflict if one wrote what the other read or wrote (`footprints`). After each run the
+search finds the conflicts that could have come in the other order (`races`), and goes back to the
+deepest node where one is left (Flanagan, Godefroid, "Dynamic Partial-Order Reduction for Model
+Checking Software", POPL 2005). No state is saved: each run starts the scenario anew.
 
-Flanagan, Godefroid, "Dynamic Partial-Order Reduction for Model Checking Software", POPL
-2005; with sleep sets and wakeup sequences after Abdulla, Aronis, Jonsson, Sagonas (see
-`wakeup_tree`). What is reordered here are messages and other events. Which steps conflict is known
-from what each of them read and wrote (`footprints`): actors share nothing else.
+Invariants:
 
-A timer that is set again whenever it fires could come before a message any number of times.
-So the search is bounded, as in Coons, Musuvathi, McKinley, "Bounded Partial-Order Reduction",
-OOPSLA 2013. The bound is how many timers may fire early, that is while something else could
-happen, each set because of the one before. It grows from search to search. With many timers, or
-with some that are set again, it begins at none. As soon as a bound has cut nothing off, the search
-is complete.
+* There is one node for each step of the latest run. Nodes name events by their keys, which are the
+  same in every run; a key that is missing when it is due raises `NonDeterminism`.
+* An event in a node's sleep set has been tried, and nothing since has conflicted with it.
+* What an event will touch is unknown until it happens, and unknown conflicts with everything.
+* `exhausted` is true only if no bound cut anything off, all steps were recorded, and actors share
+  no untracked object. When a run shows that more is shared, the search begins again.
+
+Rejected:
+
+* Keeping only the first event of a reversed race: many runs then show nothing new. The whole
+  sequence is kept, as in the wakeup trees of Abdulla, Aronis, Jonsson, Sagonas, "Source Sets: A
+  Foundation for Optimal Dynamic Partial Order Reduction", Journal of the ACM, 2017.
+* A search without a bound: a timer that is set again whenever it fires could come before a message
+  any number of times. The bounds in `AHEAD` are tried in turn until one cuts nothing off (Coons,
+  Musuvathi, McKinley, "Bounded Partial-Order Reduction", OOPSLA 2013).
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
 from effactor.errors import NonDeterminism
-from effactor_interpreters.simulation.events.events import Firing
-from effactor_interpreters.simulation.footprints.footprint import SHARED
+from effactor_interpreters.simulation.events.events import Event, Firing, Key
+from effactor_interpreters.simulation.footprints.footprint import SHARED, Footprint, Object
 from effactor_interpreters.simulation.footprints.recorder import Footprints
-from effactor_interpreters.simulation.strategies.races import HappensBefore
-from effactor_interpreters.simulation.strategies.strategy import Proposal
+from effactor_interpreters.simulation.strategies.races import HappensBefore, Planned, Race, Wakeup
+from effactor_interpreters.simulation.strategies.strategy import Observed, Proposal
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Sequence
 
-    from effactor_interpreters.simulation.events.events import Event, Key
-    from effactor_interpreters.simulation.footprints.footprint import Footprint, Object
-    from effactor_interpreters.simulation.strategies.races import Planned, Race, Wakeup
-    from effactor_interpreters.simulation.strategies.strategy import Observed
 
-
+@dataclass(slots=True, eq=False)
 class Node:
     """A point of the search.
 
     Attributes:
+        ended: The programs of the scenario that have ended before it.
         enabled: Identities of what could happen, without timers that are beyond the bound.
         beyond: Identities of those.
         asleep: The sleep set: events that need not be tried, because they were from here or from
@@ -53,36 +57,15 @@ class Node:
         is_cut: Whether something was not tried because it is beyond the bound.
     """
 
-    __slots__ = (
-        "_ended",
-        "_order",
-        "ahead",
-        "asleep",
-        "beyond",
-        "chosen",
-        "enabled",
-        "is_cut",
-        "waiting",
-    )
-
-    def __init__(
-        self,
-        order: HappensBefore,
-        ended: frozenset[Object],
-        asleep: dict[Key, Footprint],
-        waiting: Iterable[Wakeup] = (),
-        enabled: Sequence[Key] = (),
-        beyond: frozenset[Key] = frozenset(),
-    ) -> None:
-        self._order = order
-        self._ended = ended
-        self.asleep: dict[Key, Footprint] = asleep
-        self.waiting: dict[tuple[Key, ...], Wakeup] = {_names(each): each for each in waiting}
-        self.enabled: Sequence[Key] = enabled
-        self.beyond: frozenset[Key] = beyond
-        self.chosen: Key = ()
-        self.ahead: list[Wakeup] = []
-        self.is_cut: bool = False
+    order: HappensBefore
+    ended: frozenset[Object]
+    asleep: dict[Key, Footprint]
+    waiting: dict[tuple[Key, ...], Wakeup]
+    enabled: Sequence[Key]
+    beyond: frozenset[Key]
+    chosen: Key = ()
+    ahead: list[Wakeup] = field(default_factory=list["Wakeup"])
+    is_cut: bool = False
 
     def choose(self) -> bool:
         """Choose what happens next of what is to be tried; tell whether there was anything."""
@@ -140,7 +123,7 @@ class Node:
             The rest; None if it makes a difference that the event comes first.
         """
         key, footprint = event
-        ended = set(self._ended)
+        ended = set(self.ended)
         for n, (planned, touched) in enumerate(wakeup):
             if planned == key:
                 rest = wakeup[:n]
@@ -152,7 +135,7 @@ class Node:
             if footprint is None or touched is None:
                 return None
             ended |= touched.ends
-            if not self._order.leaves_asleep(touched, ended, footprint):
+            if not self.order.leaves_asleep(touched, ended, footprint):
                 return None
         return wakeup
 
@@ -248,7 +231,7 @@ class _Guided:
         """Make the point after the step that came last."""
         order, ended = self._order, self.footprints.ended
         if not self._nodes:
-            return Node(order, frozenset(ended), {}, (), enabled, beyond)
+            return Node(order, frozenset(ended), {}, {}, enabled, beyond)
         before = self._nodes[-1]
         last = self.footprints.steps[len(self._nodes) - 1].footprint
         asleep = {
@@ -256,7 +239,8 @@ class _Guided:
             for key, each in before.asleep.items()
             if order.leaves_asleep(last, ended, each)
         }
-        return Node(order, frozenset(ended), asleep, before.ahead, enabled, beyond)
+        waiting = {_names(each): each for each in before.ahead}
+        return Node(order, frozenset(ended), asleep, waiting, enabled, beyond)
 
 
 class PartialOrderReduction:

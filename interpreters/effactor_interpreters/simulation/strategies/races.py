@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
-from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint, Object, Step
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor_interpreters.simulation.events.events import Key
-    from effactor_interpreters.simulation.footprints.footprint import Object, Step
 
 Planned: TypeAlias = "tuple[Key, Footprint | None]"
 """An event, and what it would touch; None if that is not known, and may be anything."""

@@ -1,11 +1,11 @@
 """The strategies that draw their schedules: `random`, `pos` and `pct`.
 
-Yuan, Yang, Gu, "Partial Order Aware Concurrency Sampling", CAV 2018. Every event has a priority,
-drawn when it is first seen; of those that may happen, the one with the highest does. Then the
+`pos`: Yuan, Yang, Gu, "Partial Order Aware Concurrency Sampling", CAV 2018. Every event has a
+priority, drawn when it is first seen; of those that may happen, the highest does. Then the
 events that it raced with draw again, so that each order of racing events is about as likely as any
 other, however long the run is.
 
-Burckhardt, Kothari, Musuvathi, Nagarakatte, "A Randomized Scheduler with Probabilistic
+`pct`: Burckhardt, Kothari, Musuvathi, Nagarakatte, "A Randomized Scheduler with Probabilistic
 Guarantees of Finding Bugs", ASPLOS 2010, gives each thread a priority and lowers it at
 d - 1 random points. Ozkan, Majumdar, Niksic, Tabaei Befrouei, Weissenbacher, "Randomized
 Testing of Distributed Systems with Probabilistic Guarantees", OOPSLA 2018, puts causal
@@ -20,16 +20,12 @@ from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.choices.script import UniformRandom, default
-from effactor_interpreters.simulation.events.events import Firing
-from effactor_interpreters.simulation.strategies.strategy import Proposal
+from effactor_interpreters.simulation.choices.script import Chooser, UniformRandom, default
+from effactor_interpreters.simulation.events.events import Event, Firing
+from effactor_interpreters.simulation.strategies.strategy import Observed, Proposal
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.strategies.strategy import Observed
 
 
 class Sampling:

@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from effactor_interpreters.simulation.choices.script import Following
+from effactor_interpreters.simulation.choices.script import Chooser, Following
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-    from effactor_interpreters.simulation.choices.script import Chooser
 
 
 class Proposal(NamedTuple):

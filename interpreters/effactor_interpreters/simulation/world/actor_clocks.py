@@ -13,11 +13,9 @@ from effactor_interpreters.fibers.synchronous import EPOCH, SECOND
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from effactor_interpreters.simulation.world.world import SimulatedWorld
-
-"""What `free_now` returns when a simulation begins."""
 
 _EPOCH_SECONDS: Final = int(EPOCH.timestamp())
 
@@ -132,22 +130,14 @@ class Clocks:
     def translated(self, seconds: float, source: str, target: str) -> float:
         """Convert a time that one actor has read from its clock to the clock of another."""
         injector = self._world.injector
-        clocks = None if injector is None else injector.state.clocks
-        return translated(seconds, clocks, source, target) if clocks else seconds
-
-
-def translated(seconds: float, clocks: Mapping[str, LocalClock], source: str, target: str) -> float:
-    """Convert a time that one actor has read from its clock to the clock of another.
-
-    Returns:
-        The same moment, in seconds of the target's clock.
-    """
-    read, told = clocks.get(source), clocks.get(target)
-    if read is told:
-        return seconds
-    moment = round(seconds * SECOND)
-    if read is not None:
-        moment = read.when(moment)
-    if told is not None:
-        moment = told.shows(moment)
-    return moment / SECOND
+        if injector is None:
+            return seconds
+        read, told = injector.state.clocks.get(source), injector.state.clocks.get(target)
+        if read is told:
+            return seconds
+        moment = round(seconds * SECOND)
+        if read is not None:
+            moment = read.when(moment)
+        if told is not None:
+            moment = told.shows(moment)
+        return moment / SECOND

@@ -1,6 +1,7 @@
 """Findings that no assertion makes: changed messages, and errors that no caller received.
 
-Live, its receiver sees the change or does not, as it happens; behind a network it never would.
+If a message is changed after it was sent, its receiver in a live system sees the change or does
+not, by chance; behind a network it never would.
 
 In a live system, an exception after a `tell`, or in a task that is never awaited, is only logged. A
 test could pass although the program is wrong.

@@ -1,12 +1,12 @@
 """What a simulation returns in place of the outside: random numbers, and `free_call`.
 
-Two functions may well read and write one database, or one variable behind the fakes of a
+Two functions of `free_call` may well use one database, or one variable behind the fakes of a
 scenario. So the order of any two calls may matter, and all count as accesses to one object.
 """
 
 from __future__ import annotations
 
-from collections.abc import Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator
 from inspect import isawaitable, iscoroutine
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -18,8 +18,6 @@ from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -33,15 +31,6 @@ class Randomness:
     Attributes:
         drawn_from_module: Whether the functions of the module `random` were used.
     """
-
-    __slots__ = (
-        "_footprints",
-        "_identities",
-        "_of_handlers",
-        "_of_programs",
-        "_seed",
-        "drawn_from_module",
-    )
 
     def __init__(self, seed: int, footprints: Footprints | None) -> None:
         self.drawn_from_module: bool = False

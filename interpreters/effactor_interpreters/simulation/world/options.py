@@ -1,7 +1,7 @@
 """What may happen next in the simulated world, which of it does, and when it has settled.
 
-Heartbeats, polling and endless retries keep a run going without any progress. So time is
-counted in rounds here, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
+Heartbeats, polling and endless retries keep a run going without any progress. So `Rounds` counts
+time in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
 2000): a round is over when each timer that was set at its beginning has fired or been
 cancelled, and no message is under way. What liveness demands must have happened after some rounds.
 """
@@ -16,14 +16,12 @@ from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.events.events import Firing
-from effactor_interpreters.simulation.events.timers import SOON
+from effactor_interpreters.simulation.events.events import Event, Firing
+from effactor_interpreters.simulation.events.timers import SOON, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -195,20 +193,6 @@ class Rounds:
         is_cut: Whether a round was ended early, as others had fired often before one of its timers.
         rested: The step before which no message was under way the last time.
     """
-
-    __slots__ = (
-        "_early",
-        "_ending",
-        "_fired",
-        "_left",
-        "_others",
-        "_world",
-        "is_cut",
-        "is_fair",
-        "passed",
-        "rested",
-        "steady",
-    )
 
     def __init__(self, world: SimulatedWorld, *, ending: bool = False) -> None:
         self.passed: int = 0

@@ -1,9 +1,5 @@
 """Find deadlocks when nothing can happen any more, by the graph of who waits for whom.
 
-`history.free_ask` and `history.free_record`, run by themselves, are all one program to the
-runtime. Tokens know it by its path, which therefore stays; people read the name of its client, or
-of the operation.
-
 Holt, "Some Deadlock Properties of Computer Systems", 1972: a circle in it is the deadlock, and
 all others wait for those on it. Nothing is recorded for that while programs run: what a program
 holds, such as permits, is what it would still give back at its end, and that is on its stack.
@@ -13,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.coordination._queue import QueueDone, QueueJoin
@@ -119,6 +116,10 @@ _WIDTH: Final = 20
 class Clients:
     """Names tasks, and those who record operations and have no name of their own.
 
+    `history.free_ask` and `history.free_record`, run by themselves, are all one program to the
+    runtime. Tokens know it by its path, which therefore stays; people read the name of its client,
+    or of the operation.
+
     Attributes:
         names: Paths for people such as `/ann#1`, by path.
     """
@@ -156,6 +157,7 @@ class Clients:
 _SHOWN: Final = 3
 
 
+@dataclass(slots=True, eq=False)
 class Waiter:
     """One node of the graph, which waits by itself: a handler, a program, or a branch of one.
 
@@ -166,13 +168,10 @@ class Waiter:
         held: What it, or what it is a branch of, gives back in the end, such as permits.
     """
 
-    __slots__ = ("held", "waited", "where", "who")
-
-    def __init__(self, who: str, where: str, waited: Any, held: tuple[Handle, ...]) -> None:
-        self.who: str = who
-        self.where: str = where
-        self.waited: Any = waited
-        self.held: tuple[Handle, ...] = held
+    who: str
+    where: str
+    waited: Any
+    held: tuple[Handle, ...]
 
     @property
     def name(self) -> str:

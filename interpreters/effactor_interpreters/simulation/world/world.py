@@ -1,21 +1,41 @@
 """`SimulatedWorld`: virtual time and message delivery, one chosen event at a time.
 
-Each message, reply, timer and start of a program is an event. It is also an event if a waiting
-task or handler continues. In a step, one event happens. The step lasts until the actor, task or
-program waits again: the live runtime has the same atomicity. Messages from one sender to
-one receiver stay in order; all else is free.
+The runtime is the same as live: it asks its `World` for time, randomness and delivery, and this one
+turns each message, reply, timer, start of a program and wake-up of a task into an event. In a step
+one event happens, and the step lasts until its actor, task or program waits again: the live runtime
+has the same atomicity. `Options` lists what may happen, and the tape chooses.
+
+Invariants:
+
+* A run is determined by its seed and its tape. Nothing may depend on addresses, on the order of a
+  set, or on a real clock.
+* An event's `order` sorts it into the default order. Its `key` names it in every schedule, so a key
+  counts the effects of one source and fiber, and never comes from the global counter `_seq`.
+* Messages from one sender to one receiver stay in order, unless `delivery` or a fault says
+  otherwise. An actor with its own inbox gets them at once, as live: to take one is the event.
+* Whatever a step uses that another step may use too is told to `footprints`, or `dpor` misses
+  orders.
+* Handlers may swallow exceptions, so what must fail the run is also kept: `escaped`, `broken`.
+* After `end`, nothing is sent, set or recorded: coroutines that are closed still run `finally`.
+
+Rejected:
+
+* The live runtime's shortcuts, which handle a message within the sender's call (`inline`, `direct`,
+  `instant`): no other event could come in between.
+* Letting ready tasks go on within the step, with special rules for `asyncio.sleep(0)` and for
+  overlapping handlers. One rule replaced these: each wake-up is an event.
 """
 
 from __future__ import annotations
 
 import re
 import sys
-from concurrent.futures import Future
+from concurrent.futures import Executor, Future
 from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
-from effactor.errors import Livelock, MailboxFull
-from effactor.traces._record import TraceRecord, brief
+from effactor.errors import Deadlock, EscapedEffect, Livelock, MailboxFull, Violation
+from effactor.traces._record import Kind, TraceRecord, brief
 from effactor_interpreters.fibers.signals import FATAL, reported
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
@@ -24,11 +44,7 @@ from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread
 from effactor_interpreters.runtime.lifecycle.termination import DeathNotice
 from effactor_interpreters.runtime.messages.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
-from effactor_interpreters.runtime.messages.system_messages import (
-    START,
-    StopRequest,
-    SystemMessage,
-)
+from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.run import Run
 from effactor_interpreters.runtime.scheduling.scheduler import elsewhere
@@ -46,7 +62,7 @@ from effactor_interpreters.simulation.events.events import (
     Taking,
     Unstashed,
 )
-from effactor_interpreters.simulation.events.in_flight import InFlight
+from effactor_interpreters.simulation.events.in_flight import InFlight, Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT, Timers, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp, WakeUps, place_of
 from effactor_interpreters.simulation.faults.actions import capacity_of
@@ -58,8 +74,7 @@ from effactor_interpreters.simulation.footprints.tracked import (
     TrackedDeadLetters,
     TrackedRoutes,
 )
-from effactor_interpreters.simulation.sandbox import guard
-from effactor_interpreters.simulation.sandbox.guard import escape
+from effactor_interpreters.simulation.sandbox.guard import escape, in_program
 from effactor_interpreters.simulation.sandbox.loop import (
     SimulatedFuture,
     SimulatedLoop,
@@ -76,19 +91,15 @@ if TYPE_CHECKING:
     import asyncio
     from collections import deque
     from collections.abc import Callable, Sequence
-    from concurrent.futures import Executor
     from datetime import datetime
     from random import Random
 
-    from effactor.errors import Deadlock, EscapedEffect, Violation
-    from effactor.traces._record import Kind
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Key, Notice
-    from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import Callback
@@ -293,29 +304,18 @@ class SimulatedWorld:
         if self.injector is not None and when > self.clocks.passed():
             clock = self.injector.clock_of(source)
             when = when if clock is None else clock.when(when)
-        timer = VirtualTimer(
-            max(when, self.nanoseconds),
-            self._seq,
-            self._key(source),
-            self.origin,
-            what,
-            source,
-            callback,
-            slack,
-        )
+        when, key = max(when, self.nanoseconds), self._key(source)
+        timer = VirtualTimer(when, self._seq, key, self.origin, what, source, callback, slack)
         if not self._ended:
             self.timers.add(timer)
         return timer
 
     def fault_timer(self, when: int, callback: Callable[[], object], what: str) -> VirtualTimer:
         """Set a timer of a fault at *when*, in nanoseconds; it is no effect of an actor or run."""
-        self._seq += 1
         self._fault_timers += 1
-        key = ("/faults", self._fault_timers)
+        when, key = max(when, self.nanoseconds), ("/faults", self._fault_timers)
         what = what or "planned fault"
-        when = max(when, self.nanoseconds)
-        source = "/faults"
-        timer = VirtualTimer(when, self._seq, key, self.origin, what, source, callback)
+        timer = VirtualTimer(when, self.number(), key, self.origin, what, "/faults", callback)
         if not self._ended:
             self.timers.add(timer)
         return timer
@@ -335,12 +335,9 @@ class SimulatedWorld:
         key = self.numbered((path, "wake"))
         task = current_tasks.get(self._loop)  # a handler's cell, perhaps
         waker = maker or ("" if task is None else getattr(task, "ref", task).path)
+        step, seq = self.origin, self._seq
         self.wake_ups.add(
-            WakeUp(
-                *(self.origin, self._seq, key, path, owner, callback, place),
-                waker=waker,
-                begins=bool(maker),
-            )
+            WakeUp(step, seq, key, path, owner, callback, place, waker=waker, begins=bool(maker))
         )
 
     def calls_back_later(
@@ -513,9 +510,7 @@ class SimulatedWorld:
         if what == "tell_threadsafe" and not self.is_here():
             self._loop.call_within_step(function, outside_threads())
             return
-        del function
-        advice = "the simulator cannot control threads; use tell and ask"
-        raise escape(what, advice)
+        raise escape(what, "the simulator cannot control threads; use tell and ask")
 
     def wake(self, cell: ConfiguredCell) -> None:
         """Let the cell take a message from its inbox in a later step."""
@@ -596,17 +591,22 @@ class SimulatedWorld:
         if not self._ended:
             self._seq += 1
             key = self._key(source)
-            self.under_way.send_back(
-                Return(
-                    *(self.origin, self._seq, key, source, target, subject, reply, outcome),
-                    is_notice=is_notice,
-                )
+            event = Return(
+                self.origin,
+                self._seq,
+                key,
+                source,
+                target,
+                subject,
+                reply,
+                outcome,
+                is_notice=is_notice,
             )
+            self.under_way.send_back(event)
 
     def begin_later(self, run: Run, begin: Callable[[], object]) -> None:
         """Let a program begin in a later step."""
-        self._seq += 1
-        self.under_way.begin(run, Beginning(self._seq, run, begin))
+        self.under_way.begin(run, Beginning(self.number(), run, begin))
 
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call back as soon as the system is quiescent: this is checked now and after each step."""
@@ -678,7 +678,7 @@ class SimulatedWorld:
         """Count how long a step lasts: a program in an endless loop never ends it."""
         self._refuels += 1
         if self._refuels > self._max_refuels:
-            raise Livelock(self.steps, (path,), guard.in_program(self.fiber))
+            raise Livelock(self.steps, (path,), in_program(self.fiber))
         self.is_out_of_fuel = bool(self.wake_ups.ready)
 
     # ------------------------------------------------------------ steps
@@ -810,9 +810,8 @@ class SimulatedWorld:
 
     def note(self, kind: Kind, source: str, target: str, subject: Any) -> None:
         """Record an effect that is no event."""
-        if self._ended:
-            return
-        self.records.append((kind, source, target, subject, self.nanoseconds))
+        if not self._ended:
+            self.records.append((kind, source, target, subject, self.nanoseconds))
 
     @property
     def injector_made(self) -> FaultInjector:
