@@ -194,8 +194,7 @@ def _flow_of(argument: str, member: Member) -> Flow[Any, Any]:
     if is_flow(member):
         return member
     check_type("moa_layer", argument, member, Callable, "an agent class or a flow")
-    found: Flow[Any, Any] = agent(member)
-    return found
+    return agent(member)
 
 
 class MoASystem:

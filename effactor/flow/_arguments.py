@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.flow._flow import Flow
@@ -37,11 +38,7 @@ def is_agent(value: object) -> bool:
 
 
 def lacks(factory: Any) -> str | None:
-    """Say what a call without arguments lacks.
-
-    Returns:
-        The name of its first argument that has no default; None if there is none, or it is unknown.
-    """
+    """Return the first argument that a call without arguments lacks; None if none is known."""
     inherited: Any = AgentActor
     if getattr(factory, "__init__", None) is inherited.__init__:
         return None  # the usual case, much faster
@@ -80,29 +77,20 @@ def a_flow(where: str, argument: str, value: Any) -> Flow[Any, Any]:
 
 
 def all_flows(where: str, flows: Iterable[Any], least: int = 1) -> tuple[Flow[Any, Any], ...]:
-    """Return *flows* if they are flows, and enough.
-
-    Args:
-        least: How many there must be.
-    """
+    """Return *flows* if they are flows, and at least *least*."""
     given = tuple(flows)
     if len(given) == 1 and isinstance(given[0], list | tuple):
         raise TypeError(
             f"{where}: expected flows as separate arguments, got a collection; write *flows"
         )
     if len(given) < least:
-        raise ValueError(
-            f"{where}: expected at least {least} flow{'s' if least > 1 else ''}, got {len(given)}"
-        )
+        plural = "s" if least > 1 else ""
+        raise ValueError(f"{where}: expected at least {least} flow{plural}, got {len(given)}")
     return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(given))
 
 
 def a_function(where: str, argument: str, value: Any, result: str) -> Any:
-    """Return *value* if it is a function.
-
-    Args:
-        result: What it must return, in words.
-    """
+    """Return *value* if it is a function; *result* says in words what it must return."""
     if callable(value) and not is_agent(value):
         return value
     hint = ""
@@ -118,14 +106,12 @@ def a_function(where: str, argument: str, value: Any, result: str) -> Any:
 
 def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]], ...]:
     """Return the pairs of a mapping of types to flows."""
-    if not isinstance(mapping, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(f"branch: mapping must be a dict of types and flows, got {quoted(mapping)}")
+    check_type("branch", "mapping", mapping, Mapping, "a dict of types and flows")
     if not mapping:
         raise ValueError("branch: mapping must not be empty")
     pairs: list[tuple[type[Any], Flow[Any, Any]]] = []
     for kind, flow in mapping.items():
-        if not isinstance(kind, type):
-            raise TypeError(f"branch: the keys of mapping must be types, got {quoted(kind)}")
+        check_type("branch", "the keys of mapping", kind, type, "types")
         try:
             isinstance(None, kind)
         except TypeError as error:

@@ -11,17 +11,13 @@ from typing import Any, Final
 
 import effactor.flow._nodes as nodes
 from effactor.flow._arguments import is_flow
-from effactor.flow._step_table import fields_of
+from effactor.flow._step_table import BEFORE, fields_of
 from effactor.programs._names import name_of_function
 
 
 def before(node: Any) -> Any:
-    """Return the flow that a step goes on from.
-
-    Returns:
-        That flow; None for a beginning.
-    """
-    for field in ("source", "first", "left"):
+    """Return the flow that a step goes on from; None for a beginning."""
+    for field in BEFORE:
         found = getattr(node, field, None)
         if found is not None:
             return found
@@ -29,16 +25,11 @@ def before(node: Any) -> Any:
 
 
 def chain_of(flow: Any) -> list[Any]:
-    """List the nodes of a flow from its beginning to its last step.
-
-    Returns:
-        The nodes; what stands beside the chain is in their other fields.
-    """
+    """List the nodes of a flow from its beginning to its last step."""
     chain = [flow]
     while (source := before(chain[-1])) is not None:
         chain.append(source)
-    chain.reverse()
-    return chain
+    return chain[::-1]
 
 
 def inside(node: Any) -> list[tuple[str, Any]]:
@@ -58,25 +49,14 @@ def inside(node: Any) -> list[tuple[str, Any]]:
 
 
 def place_of(place: str, chain: list[Any], index: int) -> str:
-    """Say where a step of a chain is.
-
-    Returns:
-        The place; a step that is alone has that of its chain.
-    """
+    """Say where a step of a chain is. A step that is alone has the place of its chain."""
     return place if len(chain) == 1 else f"{place}[{index}]"
 
 
 def as_read(problem: str) -> list[tuple[bool, int, str]]:
-    """Return the key by which problems are sorted in the order of their places.
-
-    Returns:
-        Its parts; numbers count as such.
-    """
-    place = problem.partition(":")[0]
-    return [
-        (part.isdigit(), int(part) if part.isdigit() else 0, part)
-        for part in re.split(r"[.\[\]]+", place)
-    ]
+    """Return the key that sorts problems by their places, with `[10]` after `[9]`."""
+    parts = re.split(r"[.\[\]]+", problem.partition(":")[0])
+    return [(part.isdigit(), int(part) if part.isdigit() else 0, part) for part in parts]
 
 
 _DEPTH: Final = 100  # names are made often, and a flow may be thousands of nodes deep

@@ -7,10 +7,9 @@ type fits everywhere.
 from __future__ import annotations
 
 import inspect
-import typing
 from collections.abc import Generator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias, final
+from typing import TYPE_CHECKING, Any, TypeAlias, final, get_args, get_origin, get_type_hints
 
 from typing_extensions import override
 
@@ -19,18 +18,18 @@ import effactor.flow._nodes as nodes
 from effactor._type_hints import union
 from effactor.agents._agent import AgentActor
 from effactor.agents._card import types_of
-from effactor.flow._arguments import a_flow
+from effactor.flow._arguments import a_flow, is_flow
 from effactor.flow._chains import as_read, before, chain_of, inside, place_of
 from effactor.flow._concurrency import QuorumResult
-from effactor.flow._flow import Flow
 from effactor.flow._nodes import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
+
+    from effactor.flow._flow import Flow
 
 
-@final
 @dataclass(frozen=True, slots=True)
 class Halves:
     """What `zip` takes: a pair with a half for each, or one value for both."""
@@ -39,7 +38,6 @@ class Halves:
     right: Any
 
 
-@final
 @dataclass(frozen=True, slots=True)
 class Shared:
     """What several flows take that get the same value."""
@@ -47,7 +45,6 @@ class Shared:
     takers: tuple[Any, ...]
 
 
-@final
 @dataclass(frozen=True, slots=True)
 class Each:
     """What `zip_all` takes: a value for each flow."""
@@ -56,11 +53,7 @@ class Each:
 
 
 def of_agent(agent: Any) -> tuple[Any, Any]:
-    """Return the types of an agent's input and output.
-
-    Returns:
-        Both types; `Any` for what is not known.
-    """
+    """Return the types of an agent's input and output; `Any` for what is not known."""
     made: Any = agent if isinstance(agent, type) else _hints(agent).get("return", Any)
     if not isinstance(made, type) or AgentActor not in made.__mro__:
         return Any, Any
@@ -68,11 +61,7 @@ def of_agent(agent: Any) -> tuple[Any, Any]:
 
 
 def of_function(function: Any) -> tuple[Any, Any]:
-    """Return the types of a function's first argument and of its result.
-
-    Returns:
-        Both types; `Any` for what is not known.
-    """
+    """Return the types of a function's first argument and of its result; `Any` if unknown."""
     if isinstance(function, type):
         return Any, function
     hints = _hints(function)
@@ -82,7 +71,7 @@ def of_function(function: Any) -> tuple[Any, Any]:
         return Any, hints.get("return", Any)
     takes = hints.get(parameters[0].name, Any) if parameters else Any
     answers = hints.get("return", Any)
-    if origin_of(answers) is Generator:
+    if get_origin(answers) is Generator:
         return takes, Any  # perhaps a do-block, perhaps a generator
     # What an `async def` returns has been awaited, and is not once more.
     awaited = inspect.iscoroutinefunction(function)
@@ -91,7 +80,7 @@ def of_function(function: Any) -> tuple[Any, Any]:
 
 def _hints(function: Any) -> dict[str, Any]:
     try:
-        return typing.get_type_hints(function)
+        return get_type_hints(function)
     except Exception:  # whatever an annotation does that cannot be evaluated here
         return {}
 
@@ -102,32 +91,23 @@ def a_tuple(*kinds: Any) -> Any:
     return make[kinds]
 
 
-def origin_of(kind: Any) -> Any:
-    """Return a generic type without its arguments; None for any other."""
-    return typing.get_origin(kind)
-
-
-def first_of(kind: Any) -> Any:
-    """Return the type of the first part of a tuple; `Any` for what is none."""
-    return typing.get_args(kind)[0] if origin_of(kind) is tuple else Any
+def parts_of(kind: Any) -> tuple[Any, ...]:
+    """Return the types of the parts of a tuple; none for any other type."""
+    return get_args(kind) if get_origin(kind) is tuple else ()
 
 
 def fits(given: Any, wanted: Any) -> bool:
-    """Return whether a value of one type may stand where another is wanted.
-
-    Returns:
-        False only where it certainly may not.
-    """
+    """Return whether a value of one type may stand for another; False only if certainly not."""
     match wanted:
         case Shared(takers):
             return all(fits(given, taker) for taker in takers)
         case Halves(left, right):
-            parts = typing.get_args(given) if typing.get_origin(given) is tuple else ()
+            parts = parts_of(given)
             if len(parts) == 2 and parts[1] is not Ellipsis:  # noqa: PLR2004 - a pair
                 return fits(parts[0], left) and fits(parts[1], right)
             return fits(given, left) and fits(given, right)
         case Each(takers):
-            parts = typing.get_args(given) if typing.get_origin(given) is tuple else ()
+            parts = parts_of(given)
             if not parts or parts[-1] is Ellipsis:
                 return True
             return len(parts) == len(takers) and all(map(fits, parts, takers))
@@ -179,21 +159,19 @@ def check(flow: Flow[Any, Any]) -> tuple[Problem, ...]:
     Returns:
         The problems, in the order of the steps.
     """
-    return check_written(a_flow("check", "flow", flow), {})
+    return Checking({}).whole(a_flow("check", "flow", flow))
 
 
-def check_written(flow: Flow[Any, Any], places: Mapping[int, str]) -> tuple[Problem, ...]:
-    """Find type errors in a flow that was read from a text."""
-    return _Checking(places).whole(flow)
+class Checking:
+    """One check. For a flow that was read from a text, *written* has the places of its nodes."""
 
-
-class _Checking:
     def __init__(self, written: Mapping[int, str]) -> None:
         self._written = written
         self._types: dict[int, Types] = {}
         self._problems: list[Problem] = []
 
     def whole(self, flow: Flow[Any, Any]) -> tuple[Problem, ...]:
+        """Check a flow: inner flows first, without recursion, and each node once."""
         work: list[tuple[Any, str, bool]] = [(flow, "flow", False)]
         while work:
             each, place, ready = work.pop()
@@ -225,16 +203,11 @@ class _Checking:
     def _at(self, flow: Any) -> Types:
         return self._types[id(flow)]
 
-    def _fits(
-        self, place: str, given: Any, wanted: Any, but: str = "the step before returns"
-    ) -> None:
-        if not fits(given, wanted):
-            what = f"takes {named(wanted)}, but {but} {named(given)}"
-            self._problems.append(Problem(place, what))
-
-    def _applied(self, place: str, function: Callable[..., Any], given: Any) -> Any:
-        takes, answers = of_function(function)
-        self._fits(place, given, takes)
+    def _fed(self, place: str, taker: Any, given: Any, but: str = "the step before returns") -> Any:
+        """Check that a flow or a function takes a type, and return the type of its output."""
+        takes, answers = self._at(taker) if is_flow(taker) else of_function(taker)
+        if not fits(given, takes):
+            self._problems.append(Problem(place, f"takes {named(takes)}, but {but} {named(given)}"))
         return answers
 
     def _of(self, node: Any, place: str) -> Types:
@@ -254,9 +227,12 @@ class _Checking:
                 return self._parallel(node)
             case nodes.Loop() | nodes.LoopWithState():
                 return self._loop(node, place)
+            case nodes.FallbackTo():
+                (takes, given), (accepts, answer) = self._at(node.source), self._at(node.fallback)
+                return Shared((takes, accepts)), union((given, answer))
             case _:
                 takes, given = self._at(before(node))
-                return self._step(node, place, takes, given)
+                return takes, self._step(node, place, given)
 
     def _parallel(self, node: Any) -> Types:
         every = [self._at(flow) for flow in node.flows]
@@ -268,93 +244,59 @@ class _Checking:
             return takes, QuorumResult
         return takes, union(answers)
 
-    def _step(self, node: Any, place: str, takes: Any, given: Any) -> Types:
+    def _step(self, node: Any, place: str, given: Any) -> Any:
+        """Check a step that gets the output of the flow before it, and return its output type."""
+        at = f"{place}.{STEP_NAMES.get(node.__class__)}"
         match node:
             case nodes.Map():
-                return takes, self._applied(f"{place}.map", node.function, given)
-            case nodes.FlatMap(next=following):
-                if not isinstance(following, Flow):
-                    self._applied(f"{place}.flat_map", following, given)
-                    return takes, Any
-                wanted, answers = self._at(following)
-                self._fits(place, given, wanted)
-                return takes, answers
+                return self._fed(at, node.function, given)
+            case nodes.FlatMap() if is_flow(node.next):
+                return self._fed(place, node.next, given)
+            case nodes.FlatMap():
+                self._fed(at, node.next, given)
+                return Any
             case nodes.Branch():
-                return takes, self._branch(node, place, given)
+                return self._branch(node, at, given)
             case nodes.BranchOn():
-                predicate: Any = _any(node).predicate
-                self._applied(f"{place}.branch_on.predicate", predicate, given)
-                both: list[Any] = []
-                for name in ("then", "otherwise"):
-                    wanted, answer = self._at(getattr(_any(node), name))
-                    self._fits(f"{place}.branch_on.{name}", given, wanted)
-                    both.append(answer)
-                return takes, union(tuple(both))
-            case nodes.Recover():
-                accepts, answer = of_function(node.handler)
-                self._fits(f"{place}.recover", Exception, accepts, "a failure is")
-                return takes, union((given, answer))
-            case nodes.RecoverWith():
-                accepts, answer = self._at(node.handler)
-                self._fits(f"{place}.recover_with", Exception, accepts, "a failure is")
-                return takes, union((given, answer))
-            case nodes.FallbackTo():
-                accepts, answer = self._at(node.fallback)
-                return Shared((takes, accepts)), union((given, answer))
+                self._fed(f"{at}.predicate", node.predicate, given)
+                then = self._fed(f"{at}.then", node.then, given)
+                return union((then, self._fed(f"{at}.otherwise", node.otherwise, given)))
+            case nodes.Recover() | nodes.RecoverWith():
+                return union((given, self._fed(at, node.handler, Exception, "a failure is")))
             case nodes.DivertTo() | nodes.Notify() | nodes.Tap():
-                name = STEP_NAMES[_any(node).__class__]
-                self._fits(f"{place}.{name}", given, self._at(node.side)[0])
-                return takes, given
+                self._fed(at, node.side, given)
             case nodes.Guard():
-                accepts, answer = self._at(node.check)
-                self._fits(f"{place}.guard", given, accepts)
+                answer = self._fed(at, node.check, given)
                 if not fits(answer, bool):
                     what = f"must return true or false, but returns {named(answer)}"
-                    self._problems.append(Problem(f"{place}.guard", what))
-                return takes, given
-            case nodes.Filter():
-                self._applied(f"{place}.filter", node.predicate, given)
-                return takes, given
-            case nodes.AndThen():
-                self._applied(f"{place}.and_then", node.callback, given)
-                return takes, given
-            case _:  # timeout, retry, concurrency: they change no types
-                return takes, given
+                    self._problems.append(Problem(at, what))
+            case nodes.Filter(predicate=function) | nodes.AndThen(callback=function):
+                self._fed(at, function, given)
+            case _:
+                pass  # timeout, retry and concurrency take any value
+        return given
 
     def _branch(self, node: Any, place: str, given: Any) -> Any:
         answers: list[Any] = []
         for case, following in node.mapping:
-            accepts, answer = self._at(following)
-            at = f"{place}.branch.{case.__name__}"
-            self._fits(at, case, accepts, "this branch is for")
-            if not fits(case, given) and not fits(given, case) and not _may_be(given, case):
+            at = f"{place}.{case.__name__}"
+            answers.append(self._fed(at, following, case, "this branch is for"))
+            members = (given, *get_args(given))  # of a union
+            if not any(fits(case, member) or fits(member, case) for member in members):
                 what = f"never runs: the step before returns {named(given)}"
                 self._problems.append(Problem(at, what))
-            answers.append(answer)
         return union(tuple(answers))
 
     def _loop(self, node: Any, place: str) -> Types:
+        kind: Any = node.__class__
         takes, answers = self._at(node.body)
-        with_state = isinstance(node, nodes.LoopWithState)
-        if with_state:
-            takes, answers = first_of(takes), first_of(answers)
-        members = typing.get_args(answers) if typing.get_origin(answers) is not None else ()
-        is_step = origin_of(answers) in {Continue, Done}
+        if kind is nodes.LoopWithState:  # both are pairs, with the state last
+            takes, answers = ((*parts_of(each), Any)[0] for each in (takes, answers))
+        members = get_args(answers) if get_origin(answers) is not None else ()
+        is_step = get_origin(answers) in {Continue, Done}
         steps = (answers,) if is_step or not members else members
         if not all(fits(step, union((Continue, Done))) for step in steps):
-            name = "loop_with_state" if with_state else "loop"
             what = f"must return Continue or Done, but returns {named(answers)}"
-            self._problems.append(Problem(f"{place}.{name}.body", what))
-        done = [step for step in steps if origin_of(step) is Done]
-        return takes, typing.get_args(done[0])[0] if len(done) == 1 else Any
-
-
-def _any(node: Any) -> Any:
-    """Forget what a pattern has said of the type."""
-    return node
-
-
-def _may_be(given: Any, case: type[Any]) -> bool:
-    """Return whether a value of a union may be of one type."""
-    members = typing.get_args(given)
-    return any(fits(case, member) or fits(member, case) for member in members)
+            self._problems.append(Problem(f"{place}.{STEP_NAMES[kind]}.body", what))
+        done = [step for step in steps if get_origin(step) is Done]
+        return takes, get_args(done[0])[0] if len(done) == 1 else Any

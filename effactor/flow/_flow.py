@@ -64,7 +64,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.Map(self, arguments.a_function("map", "function", function, "the new output"))
+        return nodes.Map(self, a_function("map", "function", function, "the new output"))
 
     def flat_map(
         self,
@@ -83,7 +83,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             TypeError: If *next* has a wrong type.
         """
         if isinstance(next, type) or not callable(next):
-            arguments.a_flow("flat_map", "next", next)
+            a_flow("flat_map", "next", next)
         return nodes.FlatMap(self, next)
 
     # Two flows that take a text take a text or a pair of texts. The second overload is for a left
@@ -112,7 +112,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             one element; any other input goes to both. (`broadcast` always gives the whole input to
             both.) The first failure interrupts the other flow at once.
         """
-        return nodes.Zip(self, arguments.a_flow("zip", "other", other))
+        return nodes.Zip(self, a_flow("zip", "other", other))
 
     def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
         """Continue with a flow that depends on the type of the output.
@@ -127,7 +127,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is empty.
         """
-        return nodes.Branch(self, arguments.cases(mapping))
+        return nodes.Branch(self, cases(mapping))
 
     def branch_on(
         self,
@@ -148,12 +148,9 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             TypeError: If *predicate* cannot be called, or another argument is not a flow.
         """
-        return nodes.BranchOn(
-            self,
-            arguments.a_function("branch_on", "predicate", predicate, "true or false"),
-            arguments.a_flow("branch_on", "then", then),
-            arguments.a_flow("branch_on", "otherwise", otherwise),
-        )
+        a_function("branch_on", "predicate", predicate, "true or false")
+        a_flow("branch_on", "then", then)
+        return nodes.BranchOn(self, predicate, then, a_flow("branch_on", "otherwise", otherwise))
 
     @overload
     def recover(
@@ -170,9 +167,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.Recover(
-            self, arguments.a_function("recover", "handler", handler, "another output")
-        )
+        return nodes.Recover(self, a_function("recover", "handler", handler, "another output"))
 
     def recover_with(self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow if this one fails.
@@ -183,7 +178,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.RecoverWith(self, arguments.a_flow("recover_with", "handler", handler))
+        return nodes.RecoverWith(self, a_flow("recover_with", "handler", handler))
 
     def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow with the same input if this one fails.
@@ -194,7 +189,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.FallbackTo(self, arguments.a_flow("fallback_to", "fallback", fallback))
+        return nodes.FallbackTo(self, a_flow("fallback_to", "fallback", fallback))
 
     def divert_to(
         self, side: Flow[O_co, Any], when: Callable[[O_co], bool | Awaitable[bool]]
@@ -212,11 +207,8 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             TypeError: If *side* is not a flow, or *when* cannot be called.
         """
-        return nodes.DivertTo(
-            self,
-            arguments.a_flow("divert_to", "side", side),
-            arguments.a_function("divert_to", "when", when, "true or false"),
-        )
+        a_flow("divert_to", "side", side)
+        return nodes.DivertTo(self, side, a_function("divert_to", "when", when, "true or false"))
 
     def notify(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Also pass the output to another flow, which runs in the background.
@@ -228,7 +220,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.Notify(self, arguments.a_flow("notify", "side", side))
+        return nodes.Notify(self, a_flow("notify", "side", side))
 
     def tap(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Run another flow with the output, then continue with the same output.
@@ -239,7 +231,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.Tap(self, arguments.a_flow("tap", "side", side))
+        return nodes.Tap(self, a_flow("tap", "side", side))
 
     def guard(self, check: Flow[O_co, bool]) -> Flow[I_contra, O_co]:
         """Check the output with another flow, and fail if the check returns False.
@@ -250,7 +242,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `GuardFailed`.
         """
-        return nodes.Guard(self, arguments.a_flow("guard", "check", check))
+        return nodes.Guard(self, a_flow("guard", "check", check))
 
     def filter(self, predicate: Callable[[O_co], bool | Awaitable[bool]]) -> Flow[I_contra, O_co]:
         """Check the output with a function, and fail if the function returns false.
@@ -261,9 +253,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `FilterFailed`.
         """
-        return nodes.Filter(
-            self, arguments.a_function("filter", "predicate", predicate, "true or false")
-        )
+        return nodes.Filter(self, a_function("filter", "predicate", predicate, "true or false"))
 
     def and_then(self, callback: Callable[[O_co], object]) -> Flow[I_contra, O_co]:
         """Call a function with the output, and keep the output.
@@ -274,9 +264,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.AndThen(
-            self, arguments.a_function("and_then", "callback", callback, "nothing")
-        )
+        return nodes.AndThen(self, a_function("and_then", "callback", callback, "nothing"))
 
     def timeout(self, seconds: float) -> Flow[I_contra, O_co]:
         """Interrupt this flow after a time limit.
@@ -367,9 +355,9 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
 
 # At the end, because these modules need `Flow`.
-import effactor.flow._arguments as arguments  # noqa: E402
 import effactor.flow._nodes as nodes  # noqa: E402
 import effactor.flow._semantics as semantics  # noqa: E402
+from effactor.flow._arguments import a_flow, a_function, cases  # noqa: E402
 
 
 def _frozen(flow: object, name: str) -> str:

@@ -11,7 +11,7 @@ from effactor._arguments import count, seconds
 from effactor._quoting import quoted
 from effactor.agents._agent import check_agent
 from effactor.flow._arguments import a_factory, a_flow, a_function
-from effactor.flow._nodes import Agent, Loop, LoopWithState, Pure
+from effactor.flow._nodes import Agent, Continue, Done, Loop, LoopWithState, Pure
 from effactor.programs._operation import check_spawn
 
 if TYPE_CHECKING:
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.agents._task import Assignment
     from effactor.flow._flow import Flow
-    from effactor.flow._nodes import Continue, Done
 
 I = TypeVar("I")  # noqa: E741 - for input
 O = TypeVar("O")  # noqa: E741 - for output
@@ -45,11 +44,9 @@ def agent(
             not a number.
         ValueError: If *timeout* is negative or not finite.
     """
-    given: Any = agent
-    check_spawn("agent", given, None, "agent")
-    check_agent("agent", given)
-    a_factory("agent", given)
-    return Agent(agent, seconds("agent", "timeout", timeout))
+    check_spawn("agent", agent, None, "agent")
+    check_agent("agent", agent)
+    return Agent(a_factory("agent", agent), seconds("agent", "timeout", timeout))
 
 
 @overload

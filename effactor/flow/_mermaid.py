@@ -5,9 +5,8 @@ Flows are series-parallel, so their picture is a tree of shapes, and needs no se
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from itertools import count, pairwise
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import effactor.flow._nodes as nodes
 from effactor.flow._arguments import a_flow, is_flow
@@ -28,44 +27,34 @@ _DEEPEST: Final = 10
 """Flows inside each other that are drawn: branches of branches, loops in loops."""
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Box:
-    """An agent or a function; *kind* is `agent`, `function` or `more`."""
+class Box(NamedTuple):
+    """An agent or a function, or what stands for the steps that are not drawn."""
 
     label: str
-    kind: str = "function"
+    kind: str = "box"  # or "agent"
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Row:
+class Row(NamedTuple):
     """Shapes one after another."""
 
     shapes: tuple[Shape, ...]
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Ways:
+class Ways(NamedTuple):
     """Parallel branches, each with the label of its arrow; *label* is where they divide."""
 
     label: str
     ways: tuple[tuple[str, Shape], ...]
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(NamedTuple):
     """A shape with a caption that holds for all of it, such as a time limit."""
 
     caption: str
     shape: Shape
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Side:
+class Side(NamedTuple):
     """A shape that gets the value, and does not change it."""
 
     label: str
@@ -82,11 +71,6 @@ _PARALLEL: Final[dict[type[Any], str]] = {
 }
 
 
-def shape_of(flow: Flow[Any, Any]) -> Shape:
-    """Say what a flow looks like."""
-    return _Sketch().chain(flow, 0)
-
-
 def _row(shapes: Iterable[Shape]) -> Shape:
     flat: list[Shape] = []
     for shape in shapes:
@@ -99,10 +83,6 @@ def _framed(row: list[Shape], caption: str) -> list[Shape]:
     if len(row) == 1 and isinstance(row[0], Frame):
         return [Frame(f"{row[0].caption}, {caption}", row[0].shape)]
     return [Frame(caption, _row(row))]
-
-
-def _called(function: Any) -> Box:
-    return Box(name_of_function(function))
 
 
 def _following(node: Any) -> Any:
@@ -137,7 +117,7 @@ class _Sketch:
     def chain(self, flow: Any, depth: int) -> Shape:
         """Draw a chain: flows that `flat_map` goes on with are part of it, however they nest."""
         if depth > _DEEPEST or not self._left:
-            return Box("⋯", "more")
+            return Box("⋯")
         rows: list[list[Shape]] = [[]]  # of flows that go on inside each other, outermost first
         drawn = 0
         left: list[Any] = chain_of(flow)[::-1]
@@ -148,7 +128,7 @@ class _Sketch:
                 rows[-1] += inside
                 continue
             if not self._left:
-                rows[-1].append(Box(f"{_length(flow) - drawn} more steps", "more"))
+                rows[-1].append(Box(f"{_length(flow) - drawn} more steps"))
                 break
             following = _following(node)
             if following is None:
@@ -166,7 +146,7 @@ class _Sketch:
         ways: list[tuple[str, Shape]] = []
         for words, flow in given:
             if ways and not self._left:
-                ways.append(("", Box(f"{len(given) - len(ways)} more", "more")))
+                ways.append(("", Box(f"{len(given) - len(ways)} more")))
                 break
             ways.append((words, self.chain(flow, depth + 1)))
         return Ways(label, tuple(ways))
@@ -174,8 +154,8 @@ class _Sketch:
     def _with_step(self, row: list[Shape], node: Any, depth: int) -> list[Shape]:
         """Draw one more node of a chain."""
 
-        def inner(flow: Any) -> Shape:
-            return self.chain(flow, depth + 1)
+        def inner(part: Any) -> Shape:
+            return self.chain(part, depth + 1) if is_flow(part) else Box(name_of_function(part))
 
         kind: Any = node.__class__
         if kind in _PARALLEL:
@@ -184,10 +164,8 @@ class _Sketch:
             case nodes.Agent(time_limit=limit):
                 box = Box(name_of_function(node.agent), "agent")
                 return [box if limit is None else Frame(f"at most {limit:g} s", box)]
-            case nodes.Pure() | nodes.Map():
-                return [*row, _called(node.function)]
-            case nodes.FlatMap():
-                return [*row, _called(node.next)]
+            case nodes.Pure(function=part) | nodes.Map(function=part) | nodes.FlatMap(next=part):
+                return [*row, inner(part)]
             case nodes.Zip():
                 return [Ways("both", (("", _row(row)), ("", inner(node.right))))]
             case nodes.AtLeast():
@@ -200,9 +178,7 @@ class _Sketch:
                 question = f"{name_of_function(node.predicate)}?"
                 ways = (("true", node.then), ("false", node.otherwise))
                 return [*row, self._ways(question, ways, depth)]
-            case nodes.Recover():
-                return [Ways("", (("", _row(row)), ("if it fails", _called(node.handler))))]
-            case nodes.RecoverWith():
+            case nodes.Recover() | nodes.RecoverWith():
                 return [Ways("", (("", _row(row)), ("if it fails", inner(node.handler))))]
             case nodes.FallbackTo():
                 return [Ways("", (("", _row(row)), ("else", inner(node.fallback))))]
@@ -210,14 +186,10 @@ class _Sketch:
                 return [*row, Side(f"if {name_of_function(node.when)}", inner(node.side))]
             case nodes.Notify():
                 return [*row, Side("beside", inner(node.side))]
-            case nodes.Tap():
-                return [*row, Side("and waits", inner(node.side))]
-            case nodes.Guard():
-                return [*row, Side("only if", inner(node.check))]
-            case nodes.Filter():
-                return [*row, Side("only if", _called(node.predicate))]
-            case nodes.AndThen():
-                return [*row, Side("and waits", _called(node.callback))]
+            case nodes.Tap(side=part) | nodes.AndThen(callback=part):
+                return [*row, Side("and waits", inner(part))]
+            case nodes.Guard(check=part) | nodes.Filter(predicate=part):
+                return [*row, Side("only if", inner(part))]
             case nodes.Loop() | nodes.LoopWithState():
                 state = ", with a state" if isinstance(node, nodes.LoopWithState) else ""
                 rounds = f"again until done, at most {node.max_iter} times{state}"
@@ -230,7 +202,7 @@ class _Sketch:
                 return _framed(row, f"{node.limit} at once")
 
 
-_BOXES: Final = {"agent": ("([", "])"), "function": ("[", "]"), "more": ("[", "]")}
+_OUTLINES: Final = {"agent": '(["{}"])', "box": '["{}"]', "fork": '{{{{"{}"}}}}', "point": "(( ))"}
 
 
 def to_mermaid(flow: Flow[Any, Any]) -> str:
@@ -245,7 +217,7 @@ def to_mermaid(flow: Flow[Any, Any]) -> str:
         at most 200 steps and 10 nested levels; one box replaces the rest.
     """
     drawing = _Drawing()
-    drawing.draw(shape_of(a_flow("to_mermaid", "flow", flow)), 1)
+    drawing.draw(_Sketch().chain(a_flow("to_mermaid", "flow", flow), 0), 1)
     return "\n".join(["flowchart LR", *drawing.lines, *drawing.arrows])
 
 
@@ -253,20 +225,11 @@ class _Drawing:
     def __init__(self) -> None:
         self.lines: list[str] = []
         self.arrows: list[str] = []
-        self._count = 0
+        self._numbers = count()
 
-    def _node(self, label: str, level: int, kind: str = "function") -> str:
-        node = f"n{self._count}"
-        self._count += 1
-        opening, closing = _BOXES[kind]
-        self.lines.append(f'{"    " * level}{node}{opening}"{_text(label)}"{closing}')
-        return node
-
-    def _point(self, label: str, level: int) -> str:
-        node = f"n{self._count}"
-        self._count += 1
-        text = f'{{{{"{_text(label)}"}}}}' if label else "(( ))"
-        self.lines.append(f"{'    ' * level}{node}{text}")
+    def _node(self, level: int, kind: str = "point", label: str = "") -> str:
+        node = f"n{next(self._numbers)}"
+        self.lines.append(f"{'    ' * level}{node}{_OUTLINES[kind].format(_text(label))}")
         return node
 
     def _arrow(self, one: str, other: str, label: str = "", line: str = "-->") -> None:
@@ -277,7 +240,7 @@ class _Drawing:
         """Draw a shape, and say where it begins and ends."""
         match shape:
             case Box():
-                node = self._node(shape.label, level, shape.kind)
+                node = self._node(level, shape.kind, shape.label)
                 return node, node
             case Row():
                 ends = [self.draw(each, level) for each in shape.shapes]
@@ -285,21 +248,20 @@ class _Drawing:
                     self._arrow(before, after)
                 return ends[0][0], ends[-1][1]
             case Ways():
-                first = self._point(shape.label, level)
+                first = self._node(level, "fork" if shape.label else "point", shape.label)
                 ways = [(label, self.draw(each, level)) for label, each in shape.ways]
-                last = self._point("", level)
+                last = self._node(level)
                 for label, (begin, end) in ways:
                     self._arrow(first, begin, label)
                     self._arrow(end, last)
                 return first, last
             case Side():
-                here = self._point("", level)
+                here = self._node(level)
                 begin, _ = self.draw(shape.shape, level)
                 self._arrow(here, begin, shape.label, "-.->")
                 return here, here
             case Frame():
-                name = f"s{self._count}"
-                self._count += 1
+                name = f"s{next(self._numbers)}"
                 self.lines.append(f'{"    " * level}subgraph {name}["{_text(shape.caption)}"]')
                 both = self.draw(shape.shape, level + 1)
                 self.lines.append(f"{'    ' * level}end")

@@ -15,6 +15,7 @@ from typing_extensions import TypeVar, override
 from effactor._quoting import quoted
 from effactor.errors import EffactorError
 from effactor.flow._flow import Flow, I_contra, O_co
+from effactor.flow._step_table import step
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -53,7 +54,7 @@ class Done(Generic[A_co]):
 # The types between two nodes are existential, which Python cannot spell: hence Any.
 
 
-@final
+# Not in the table of steps: an agent is written as its name alone.
 @dataclass(slots=True, eq=False, repr=False)
 class Agent(Flow[I_contra, O_co]):
     """Run a new *agent* for a task; *time_limit* is in seconds, None for no limit."""
@@ -62,81 +63,42 @@ class Agent(Flow[I_contra, O_co]):
     time_limit: float | None
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("pure", "Applies a function to the input")
 class Pure(Flow[I_contra, O_co]):
     """Apply *function* to the input."""
 
     function: Callable[[Any], Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
-class Map(Flow[I_contra, O_co]):
-    """Apply *function* to the output of *source*."""
-
-    source: Flow[Any, Any]
-    function: Callable[[Any], Any]
-
-
-@final
-class FlatMap(Flow[I_contra, O_co]):
-    """Pass the output of *first* to *next*: a flow, or a function that returns a flow."""
-
-    __slots__ = ("first", "next")
-
-    def __init__(
-        self,
-        first: Flow[Any, Any],
-        next: Flow[Any, Any] | Callable[[Any], Any],  # noqa: A002
-    ) -> None:
-        self.first: Flow[Any, Any] = first
-        self.next: Flow[Any, Any] | Callable[[Any], Any] = next
-
-
-@final
-@dataclass(slots=True, eq=False, repr=False)
-class Zip(Flow[I_contra, O_co]):
-    """Run *left* and *right* at once: each with its half of a pair, or both with the input."""
-
-    left: Flow[Any, Any]
-    right: Flow[Any, Any]
-
-
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("zip_all", "Runs flows concurrently, each with its own input")
 class ZipAll(Flow[I_contra, O_co]):
     """Run *flows* concurrently, each with an input of its own."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("broadcast", "Runs flows concurrently with the same input")
 class Broadcast(Flow[I_contra, O_co]):
     """Run *flows* concurrently with the same input, and return all outputs."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("race", "Returns the output or failure of the first flow that ends")
 class Race(Flow[I_contra, O_co]):
     """Run *flows* concurrently with the same input, and end as the first of them to end does."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("first_success", "Returns the first successful output")
 class FirstSuccess(Flow[I_contra, O_co]):
     """Run *flows* concurrently with the same input, until one of them succeeds."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("at_least", "Requires a number of successful flows")
 class AtLeast(Flow[I_contra, O_co]):
     """Run *flows* concurrently with the same input; *needed* of them have to succeed."""
 
@@ -144,8 +106,48 @@ class AtLeast(Flow[I_contra, O_co]):
     flows: tuple[Flow[Any, Any], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("loop", "Repeats a flow until Done")
+class Loop(Flow[I_contra, O_co]):
+    """Run *body* repeatedly with the value of each `Continue`, until it returns `Done`."""
+
+    body: Flow[Any, Any]
+    max_iter: int
+
+
+@step("loop_with_state", "Repeats a flow until Done, with a state")
+class LoopWithState(Flow[I_contra, O_co]):
+    """Like `Loop`, with a state that each round passes to the next."""
+
+    body: Flow[Any, Any]
+    init_state: Any  # a value, or a function that makes the state of a run
+    max_iter: int
+
+
+@step("zip", "Runs another flow concurrently with the steps before")
+class Zip(Flow[I_contra, O_co]):
+    """Run *left* and *right* at once: each with its half of a pair, or both with the input."""
+
+    left: Flow[Any, Any]
+    right: Flow[Any, Any]
+
+
+@step("map", "Applies a function to the output")
+class Map(Flow[I_contra, O_co]):
+    """Apply *function* to the output of *source*."""
+
+    source: Flow[Any, Any]
+    function: Callable[[Any], Any]
+
+
+@step("flat_map", "Continues with a flow, or with the flow that a function returns")
+class FlatMap(Flow[I_contra, O_co]):
+    """Pass the output of *first* to *next*: a flow, or a function that returns a flow."""
+
+    first: Flow[Any, Any]
+    next: Flow[Any, Any] | Callable[[Any], Any]
+
+
+@step("branch", "Continues with the flow for the type of the output")
 class Branch(Flow[I_contra, O_co]):
     """Continue with the first flow of *mapping* whose type matches the output of *source*."""
 
@@ -153,8 +155,7 @@ class Branch(Flow[I_contra, O_co]):
     mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("branch_on", "Continues with one of two flows")
 class BranchOn(Flow[I_contra, O_co]):
     """Continue with *then* if *predicate* is true for the output of *source*, else *otherwise*."""
 
@@ -164,8 +165,7 @@ class BranchOn(Flow[I_contra, O_co]):
     otherwise: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("recover", "Returns another output after a failure")
 class Recover(Flow[I_contra, O_co]):
     """If *source* fails, return the result of *handler* for the exception."""
 
@@ -173,8 +173,7 @@ class Recover(Flow[I_contra, O_co]):
     handler: Callable[[Any], Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("recover_with", "Runs a flow with the exception after a failure")
 class RecoverWith(Flow[I_contra, O_co]):
     """If *source* fails, run the flow *handler* with the exception."""
 
@@ -182,8 +181,7 @@ class RecoverWith(Flow[I_contra, O_co]):
     handler: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("fallback_to", "Runs a flow with the same input after a failure")
 class FallbackTo(Flow[I_contra, O_co]):
     """If *source* fails, run *fallback* with the same input."""
 
@@ -191,8 +189,7 @@ class FallbackTo(Flow[I_contra, O_co]):
     fallback: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("divert_to", "Runs a flow in the background for some outputs")
 class DivertTo(Flow[I_contra, O_co]):
     """Run *side* in the background with the output of *source*, if *when* returns true."""
 
@@ -201,8 +198,7 @@ class DivertTo(Flow[I_contra, O_co]):
     when: Callable[[Any], Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("notify", "Runs a flow in the background with the output")
 class Notify(Flow[I_contra, O_co]):
     """Run *side* in the background with the output of *source*."""
 
@@ -210,8 +206,7 @@ class Notify(Flow[I_contra, O_co]):
     side: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("tap", "Runs a flow with the output, and keeps the output")
 class Tap(Flow[I_contra, O_co]):
     """Run *side* with the output of *source*, then continue with the same output."""
 
@@ -219,8 +214,7 @@ class Tap(Flow[I_contra, O_co]):
     side: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("guard", "Fails unless a flow returns true for the output")
 class Guard(Flow[I_contra, O_co]):
     """Return the output of *source* if the flow *check* returns true, else fail."""
 
@@ -228,8 +222,7 @@ class Guard(Flow[I_contra, O_co]):
     check: Flow[Any, Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("filter", "Fails unless a function returns true for the output")
 class Filter(Flow[I_contra, O_co]):
     """Return the output of *source* if *predicate* returns true, else fail."""
 
@@ -237,8 +230,7 @@ class Filter(Flow[I_contra, O_co]):
     predicate: Callable[[Any], Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("and_then", "Calls a function with the output")
 class AndThen(Flow[I_contra, O_co]):
     """Call *callback* with the output of *source*, and keep that output."""
 
@@ -246,30 +238,7 @@ class AndThen(Flow[I_contra, O_co]):
     callback: Callable[[Any], Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
-class Loop(Flow[I_contra, O_co]):
-    """Run *body* repeatedly with the value of each `Continue`, until it returns `Done`."""
-
-    body: Flow[Any, Any]
-    max_iter: int
-
-
-@final
-class LoopWithState(Flow[I_contra, O_co]):
-    """Like `Loop`, with a state that each round passes to the next."""
-
-    __slots__ = ("body", "init_state", "max_iter")
-
-    def __init__(self, body: Flow[Any, Any], init_state: Any, max_iter: int) -> None:
-        """Keep all three; an *init_state* that can be called makes the state of a run."""
-        self.body: Flow[Any, Any] = body
-        self.init_state: Any = init_state
-        self.max_iter: int = max_iter
-
-
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("timeout", "Limits the time of the steps before, in seconds")
 class Timeout(Flow[I_contra, O_co]):
     """Interrupt *source* after *seconds*, and fail."""
 
@@ -277,8 +246,7 @@ class Timeout(Flow[I_contra, O_co]):
     seconds: float
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("retry", "Repeats the steps before after a failure")
 class Retry(Flow[I_contra, O_co]):
     """Run *source* again with the same input after a failure, until *schedule* ends."""
 
@@ -286,8 +254,7 @@ class Retry(Flow[I_contra, O_co]):
     schedule: Schedule[Any]
 
 
-@final
-@dataclass(slots=True, eq=False, repr=False)
+@step("concurrency", "Limits the number of concurrent agents in the steps before")
 class Concurrency(Flow[I_contra, O_co]):
     """Limit the number of agents in *source* that run at the same time to *limit*."""
 

@@ -1,66 +1,71 @@
-"""The table of the steps of written flows, for reading, writing and the schema."""
+"""The table of the steps of written flows, for reading, writing, checking and the schema.
+
+Each node enters it by `@step`, so a step's name, fields and description are in one place.
+"""
 
 from __future__ import annotations
 
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
-import effactor.flow._nodes as nodes
+from typing_extensions import TypeVar, dataclass_transform
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+T = TypeVar("T")
 
 Kind: TypeAlias = Literal[
     "flow", "flows", "function", "next", "cases", "count", "seconds", "schedule", "state"
 ]
 """What a field holds. `next` is a flow or a function; `cases` are flows by type."""
 
+_KINDS: Final[dict[str, Kind]] = {
+    "Flow[Any, Any]": "flow",
+    "tuple[Flow[Any, Any], ...]": "flows",
+    "Callable[[Any], Any]": "function",
+    "Flow[Any, Any] | Callable[[Any], Any]": "next",
+    "tuple[tuple[type[Any], Flow[Any, Any]], ...]": "cases",
+    "int": "count",
+    "float": "seconds",
+    "Schedule[Any]": "schedule",
+    "Any": "state",
+}
+"""The kind of a node's field, by its annotation."""
 
-class Step(NamedTuple):
-    """A kind of step. One field is written as its value, several as a mapping."""
-
-    node: type[Any]
-    fields: dict[str, Kind]  # of the node, in the order of the arguments
-
+BEFORE: Final = ("source", "first", "left")
+"""Fields with the flow that a step goes on from. It is not written in the step, but before it."""
 
 OPTIONAL: Final = ("init_state", "max_iter")
 """Fields that may be left out; they are keyword arguments."""
 
+
+class Step(NamedTuple):
+    """A kind of step. One field is written as its value, several as a mapping."""
+
+    fields: dict[str, Kind]  # of the node, in the order of the arguments
+    about: str  # for the schema
+    begins: bool  # a function of its name creates it; the others are methods of the flow before
+
+
 # `agent` and `flow` are not here, because they are written in forms of their own.
-BEGINNINGS: Final = {
-    "pure": Step(nodes.Pure, {"function": "function"}),
-    "zip_all": Step(nodes.ZipAll, {"flows": "flows"}),
-    "broadcast": Step(nodes.Broadcast, {"flows": "flows"}),
-    "race": Step(nodes.Race, {"flows": "flows"}),
-    "first_success": Step(nodes.FirstSuccess, {"flows": "flows"}),
-    "at_least": Step(nodes.AtLeast, {"needed": "count", "flows": "flows"}),
-    "loop": Step(nodes.Loop, {"body": "flow", "max_iter": "count"}),
-    "loop_with_state": Step(
-        nodes.LoopWithState, {"body": "flow", "init_state": "state", "max_iter": "count"}
-    ),
-}
-"""Steps that a function of their name creates; the others are methods of the steps before."""
+STEPS: Final[dict[str, Step]] = {}
+STEP_NAMES: Final[dict[type[Any], str]] = {}
 
-STEPS: Final = {
-    **BEGINNINGS,
-    "zip": Step(nodes.Zip, {"right": "flow"}),
-    "map": Step(nodes.Map, {"function": "function"}),
-    "flat_map": Step(nodes.FlatMap, {"next": "next"}),
-    "branch": Step(nodes.Branch, {"mapping": "cases"}),
-    "branch_on": Step(
-        nodes.BranchOn, {"predicate": "function", "then": "flow", "otherwise": "flow"}
-    ),
-    "recover": Step(nodes.Recover, {"handler": "function"}),
-    "recover_with": Step(nodes.RecoverWith, {"handler": "flow"}),
-    "fallback_to": Step(nodes.FallbackTo, {"fallback": "flow"}),
-    "divert_to": Step(nodes.DivertTo, {"side": "flow", "when": "function"}),
-    "notify": Step(nodes.Notify, {"side": "flow"}),
-    "tap": Step(nodes.Tap, {"side": "flow"}),
-    "guard": Step(nodes.Guard, {"check": "flow"}),
-    "filter": Step(nodes.Filter, {"predicate": "function"}),
-    "and_then": Step(nodes.AndThen, {"callback": "function"}),
-    "timeout": Step(nodes.Timeout, {"seconds": "seconds"}),
-    "retry": Step(nodes.Retry, {"schedule": "schedule"}),
-    "concurrency": Step(nodes.Concurrency, {"limit": "count"}),
-}
 
-STEP_NAMES: Final = {step.node: name for name, step in STEPS.items()}
+@dataclass_transform(eq_default=False)
+def step(name: str, about: str) -> Callable[[type[T]], type[T]]:
+    """Make a dataclass of a node, and enter it in the table."""
+
+    def enter(node: type[T]) -> type[T]:
+        declared = node.__annotations__
+        fields: dict[str, Kind] = {k: _KINDS[v] for k, v in declared.items() if k not in BEFORE}
+        # `Flow` compares and shows nodes without recursion, which a dataclass would not.
+        made = dataclass(slots=True, eq=False, repr=False)(node)
+        STEPS[name], STEP_NAMES[made] = Step(fields, about, len(fields) == len(declared)), name
+        return made
+
+    return enter
 
 
 def fields_of(node: Any) -> list[tuple[str, Kind, Any, str]]:

@@ -2,7 +2,7 @@
 
 Each node is converted when it runs, so the depth of flows and the number of rounds are not limited.
 
-Belongs here: one function for each kind of node.
+Belongs here: what each kind of node means, one after another (`steps`) or at once (`concurrency`).
 Does not belong here: the nodes (see `effactor.flow._nodes`), and interpreters of programs (see
 `effactor_interpreters`).
 """
@@ -22,25 +22,20 @@ from effactor.coordination._semaphore import Semaphore
 from effactor.flow._arguments import is_flow
 from effactor.flow._chains import name_of
 from effactor.flow._semantics import concurrency, steps
-from effactor.flow._semantics import concurrency as agents
-from effactor.flow._semantics import concurrency as background
-from effactor.flow._semantics import steps as failures
-from effactor.flow._semantics import steps as loops
-from effactor.flow._semantics.steps import Place, call
+from effactor.flow._semantics.steps import Place
 from effactor.programs._program import FlatMap, Named, Pure
 from effactor.programs._retries import TimedOut
 from effactor.programs._structure import FunctionValue
 
 if TYPE_CHECKING:
     from effactor.flow._flow import Flow
-    from effactor.flow._semantics.steps import Meanings
     from effactor.programs._program import Program
 
 
 def program_of(flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
     """Convert a flow to a program."""
     if type(flow) is nodes.Agent:  # the usual way to run one agent: nothing else to prepare
-        return Named(agents.agent(flow, given, _ALONE), "flow")
+        return Named(concurrency.agent(flow, given, _ALONE), "flow")
     return Named(FlatMap(Pure(given), Whole(flow)), "flow")
 
 
@@ -58,7 +53,7 @@ class Whole(FunctionValue):
             return _ALONE.expand(self.flow, given)
         programs: Queue[Program[Any, Exception]] = Queue(name="background of a flow")
         main = _ALONE._replace(background=programs).run(self.flow, given)
-        return background.with_background(main, programs)
+        return concurrency.with_background(main, programs)
 
 
 def _may_send(flow: Flow[Any, Any]) -> bool:
@@ -80,10 +75,6 @@ def _may_send(flow: Flow[Any, Any]) -> bool:
     return False
 
 
-def _pure(flow: nodes.Pure[Any, Any], given: Any, _place: Place) -> Program[Any, Exception]:
-    return call(flow.function, given)
-
-
 def _timeout(flow: nodes.Timeout[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
     seconds = flow.seconds if place.seconds is None else min(flow.seconds, place.seconds)
     limited = place._replace(seconds=seconds).run(flow.source, given)
@@ -97,29 +88,29 @@ def _concurrency(
     return place._replace(permits=(*place.permits, semaphore)).run(flow.source, given)
 
 
-_MEANINGS: Final[Meanings] = {
-    nodes.Agent: agents.agent,
+_MEANINGS: Final[steps.Meanings] = {
+    nodes.Agent: concurrency.agent,
     nodes.AndThen: steps.and_then,
     nodes.AtLeast: concurrency.at_least,
     nodes.Branch: steps.branch,
     nodes.BranchOn: steps.branch_on,
     nodes.Broadcast: concurrency.broadcast,
     nodes.Concurrency: _concurrency,
-    nodes.DivertTo: background.divert_to,
-    nodes.FallbackTo: failures.fallback_to,
+    nodes.DivertTo: concurrency.divert_to,
+    nodes.FallbackTo: steps.fallback_to,
     nodes.Filter: steps.filter_,
     nodes.FirstSuccess: concurrency.first_success,
     nodes.FlatMap: steps.flat_map,
     nodes.Guard: steps.guard,
-    nodes.Loop: loops.loop,
-    nodes.LoopWithState: loops.loop_with_state,
+    nodes.Loop: steps.loop,
+    nodes.LoopWithState: steps.loop,
     nodes.Map: steps.map_,
-    nodes.Notify: background.notify,
-    nodes.Pure: _pure,
+    nodes.Notify: concurrency.notify,
+    nodes.Pure: steps.pure,
     nodes.Race: concurrency.race,
-    nodes.Recover: failures.recover,
-    nodes.RecoverWith: failures.recover_with,
-    nodes.Retry: failures.retry,
+    nodes.Recover: steps.recover,
+    nodes.RecoverWith: steps.recover_with,
+    nodes.Retry: steps.retry,
     nodes.Tap: steps.tap,
     nodes.Timeout: _timeout,
     nodes.Zip: concurrency.zip_,

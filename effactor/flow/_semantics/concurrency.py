@@ -1,11 +1,17 @@
 """Run the agents of a flow: one alone, several at once, or in the background.
 
-It belongs to the whole flow, not to the branch that started it: the winner of a race need not wait
-for it, and a branch that loses does not interrupt it. So one fork starts all of them, and a queue
-counts which have ended.
+Concurrent nodes become the concurrent nodes of programs, which interrupt the branches that have
+lost.
 
-They mean the nodes of programs, which interrupt the branches that have lost.
+What runs in the background belongs to the whole flow, not to the branch that started it: the winner
+of a race need not wait for it, and a branch that loses does not interrupt it. So one fork starts
+all of it, and a queue counts what has ended.
 """
+
+# Flows erase the types between their steps, as programs do.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false
+# pyright: reportUnknownVariableType=false
 
 from __future__ import annotations
 
@@ -20,7 +26,7 @@ from effactor.agents._task import Task, a_result
 from effactor.errors import BranchesFailed, HandlerFailed
 from effactor.flow._chains import name_of
 from effactor.flow._concurrency import QuorumResult
-from effactor.flow._semantics.steps import test
+from effactor.flow._semantics.steps import is_pair, test
 from effactor.programs._conversions import from_result
 from effactor.programs._do import program
 from effactor.programs._environment import free_log
@@ -36,14 +42,7 @@ if TYPE_CHECKING:
     from effactor.flow._flow import Flow
     from effactor.flow._semantics.steps import Place
     from effactor.programs._do import Do
-    from effactor.programs._fork import Fiber
     from effactor.programs._program import Program
-
-
-# Flows erase the types between their steps, as programs do.
-# pyright: reportUnknownArgumentType=false
-# pyright: reportUnknownMemberType=false
-# pyright: reportUnknownVariableType=false
 
 
 def agent(flow: nodes.Agent[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
@@ -134,13 +133,8 @@ def with_background(
         A program that returns or fails as *main* does, after all of these have ended. An interrupt
         ends them, too.
     """
-
-    def interrupted(starting: Fiber[None]) -> Program[Any]:
-        return starting.interrupt()
-
-    return bracket(
-        _start_all(programs).fork(), lambda _starting: _all_done(main, programs), interrupted
-    )
+    starter = _start_all(programs).fork()
+    return bracket(starter, lambda _: _all_done(main, programs), lambda fiber: fiber.interrupt())
 
 
 @program
@@ -159,16 +153,9 @@ def _all_done(
     return (yield from from_result(result))
 
 
-# Flows erase the types between their steps, as programs do.
-# pyright: reportUnknownArgumentType=false
-# pyright: reportUnknownMemberType=false
-# pyright: reportUnknownVariableType=false
-
-
 def zip_(flow: nodes.Zip[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
     """Run both, each with its half of a pair."""
-    # Not of a named tuple, which is a value of its own.
-    left, right = given if type(given) is tuple and len(given) == 2 else (given, given)  # noqa: PLR2004
+    left, right = given if is_pair(given) else (given, given)
     return together((flow.left, flow.right), (left, right), place, parallel.Zip)
 
 
@@ -176,10 +163,8 @@ def zip_all(flow: nodes.ZipAll[Any, Any], given: Any, place: Place) -> Program[A
     """Run all, each with its own input."""
     number = len(flow.flows)
     if not isinstance(given, list | tuple):
-        msg = (
-            f"zip_all: {number} flows need a tuple or list of {number} inputs, got {quoted(given)}"
-        )
-        return Fail(TypeError(msg))
+        wanted = f"a tuple or list of {number} inputs"
+        return Fail(TypeError(f"zip_all: {number} flows need {wanted}, got {quoted(given)}"))
     if len(given) != number:
         msg = f"zip_all: {number} flows need {number} inputs, got {len(given)}: {quoted(given)}"
         return Fail(ValueError(msg))

@@ -1,11 +1,17 @@
 """Run the sequential nodes of a flow: functions, next steps, recovery and loops."""
 
+# Flows erase the types between their steps, as programs do.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false
+# pyright: reportUnknownVariableType=false
+
 from __future__ import annotations
 
 import inspect
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
+import effactor.flow._nodes as nodes
 import effactor.programs._retries as retries
 from effactor._quoting import quoted
 from effactor.errors import Failed
@@ -18,19 +24,12 @@ from effactor.programs._program import Fail, FlatMap, Lash, Pure, Refine, fail
 from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    import effactor.flow._nodes as nodes
-    from effactor.programs._do import Do
-    from effactor.programs._program import Program
-
-
-if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from effactor.coordination._queue import Queue
     from effactor.coordination._semaphore import Semaphore
     from effactor.flow._flow import Flow
+    from effactor.programs._do import Do
     from effactor.programs._program import Program
 
     Meanings: TypeAlias = Mapping[type[Any], Callable[[Any, Any, "Place"], Program[Any, Exception]]]
@@ -52,34 +51,20 @@ class Place(NamedTuple):
     background: Queue[Program[Any, Exception]] | None = None
 
     def run(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
-        """Run a part of the flow here.
-
-        Returns:
-            A program that expands the part when it runs, so that no flow is too deep.
-        """
+        """Run a part of the flow here. It is expanded when it runs, so that no flow is too deep."""
         return FlatMap(Pure(given), lambda value: self.expand(flow, value))
 
     def expand(self, flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
-        """Expand one node now: for functions that a program calls while it runs.
-
-        Returns:
-            The program that it means.
-        """
+        """Expand one node now: for functions that a program calls while it runs."""
         meaning = self.meanings.get(type(flow))
         if meaning is None:
-            kind = type(flow).__name__
-            return Fail(
-                TypeError(f"{kind} is not a node of effactor.flow; create flows with its functions")
-            )
+            what = "is not a node of effactor.flow; create flows with its functions"
+            return Fail(TypeError(f"{type(flow).__name__} {what}"))
         return meaning(flow, given, self)
 
 
 def call(function: Callable[..., Any], *given: Any) -> Program[Any, Exception]:
-    """Call a function.
-
-    Args:
-        function: A `def` is called now, also in a dry run; an `async def` is called by the program.
-    """
+    """Call a `def` now, also in a dry run; an `async def` is called by the program."""
     if _is_async(function):
         return _declared(Call(function, given, {}))
     try:
@@ -119,16 +104,20 @@ def _is_async(function: Any) -> bool:
     code = getattr(function, "__code__", None)
     if code is not None:  # the usual case, ten times as fast
         return bool(code.co_flags & inspect.CO_COROUTINE)
-    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(
-        getattr(function, "__call__", None)  # noqa: B004 - its code is wanted
-    )
+    method = getattr(function, "__call__", None)  # noqa: B004 - its code is wanted
+    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(method)
 
 
 def _itself(answer: Any) -> Any:
     return answer
 
 
-# The first four are no do-blocks: in a flow that goes on with itself each one would stay open.
+def pure(flow: nodes.Pure[Any, Any], given: Any, _place: Place) -> Program[Any, Exception]:
+    """Apply the function to the input."""
+    return call(flow.function, given)
+
+
+# The next four are no do-blocks: in a flow that goes on with itself each one would stay open.
 
 
 def map_(flow: nodes.Map[Any, Any], given: Any, place: Place) -> Program[Any, Exception]:
@@ -170,10 +159,8 @@ def branch_on(flow: nodes.BranchOn[Any, Any], given: Any, place: Place) -> Progr
     """Go on with one of the two."""
 
     def go_on(output: Any) -> Program[Any, Exception]:
-        return FlatMap(
-            test(flow.predicate, output),
-            lambda yes: place.expand(flow.then if yes else flow.otherwise, output),
-        )
+        said = test(flow.predicate, output)
+        return FlatMap(said, lambda yes: place.expand(flow.then if yes else flow.otherwise, output))
 
     return FlatMap(place.run(flow.source, given), go_on)
 
@@ -239,47 +226,28 @@ def retry(flow: nodes.Retry[Any, Any], given: Any, place: Place) -> Program[Any,
     return retries.Retry(place.run(flow.source, given), flow.schedule)
 
 
-# Flows erase the types between their steps, as programs do.
-# pyright: reportUnknownArgumentType=false
-# pyright: reportUnknownMemberType=false
-# pyright: reportUnknownVariableType=false
-
-
 @program
-def loop(flow: nodes.Loop[Any, Any], given: Any, place: Place) -> Do[Any, Exception]:
-    """Run the body until it is done."""
-    value = given
+def loop(flow: Any, given: Any, place: Place) -> Do[Any, Exception]:
+    """Run the body until it is done. With a state, each round gets that of the round before."""
+    has_state, value, state = isinstance(flow, nodes.LoopWithState), given, None
+    wanted = "loop: body must return Continue(value) or Done(output)"
+    if has_state:
+        pair = "the pair of Continue(value) or Done(output) and a state"
+        wanted, init = f"loop_with_state: body must return {pair}", flow.init_state
+        # A copy, so that no run can change the first state of the next.
+        state = yield from (call(init) if callable(init) else call(deepcopy, init))
     for _ in range(flow.max_iter):
-        step = yield from place.run(flow.body, value)
+        step = answer = yield from place.run(flow.body, (value, state) if has_state else value)
+        if has_state:
+            step, state = answer if is_pair(answer) else (None, None)
         if isinstance(step, Done):
             return step.value
         if not isinstance(step, Continue):
-            msg = f"loop: body must return Continue(value) or Done(output), got {quoted(step)}"
-            yield from fail(TypeError(msg))
+            return (yield from fail(TypeError(f"{wanted}, got {quoted(answer)}")))
         value = step.value
     return (yield from fail(LoopExhausted(flow.max_iter, value)))
 
 
-@program
-def loop_with_state(
-    flow: nodes.LoopWithState[Any, Any], given: Any, place: Place
-) -> Do[Any, Exception]:
-    """Run the body until it is done. Each run receives the state that the last run returned."""
-    init = flow.init_state
-    # A copy, so that no run can change the first state of the next.
-    state = yield from (call(init) if callable(init) else call(deepcopy, init))
-    value = given
-    for _ in range(flow.max_iter):
-        answer = yield from place.run(flow.body, (value, state))
-        step: Any
-        step, state = answer if type(answer) is tuple and len(answer) == 2 else (None, None)  # noqa: PLR2004
-        if isinstance(step, Done):
-            return step.value
-        if not isinstance(step, Continue):
-            msg = (
-                "loop_with_state: body must return the pair of Continue(value) or Done(output) "
-                f"and a state, got {quoted(answer)}"
-            )
-            yield from fail(TypeError(msg))
-        value = step.value
-    return (yield from fail(LoopExhausted(flow.max_iter, value)))
+def is_pair(value: Any) -> bool:
+    """Return whether a value is a tuple of two; not a named tuple, which is a value of its own."""
+    return type(value) is tuple and len(value) == 2  # noqa: PLR2004

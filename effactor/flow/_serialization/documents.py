@@ -1,12 +1,13 @@
 """Inspect JSON and YAML documents: kinds of data, lines, repeated keys, endless aliases.
 
-Aliases of aliases double with each line of YAML: the "billion laughs" attack.
+A document may come from anybody. In YAML, aliases of aliases double its size with each line (the
+"billion laughs" attack), so the size is checked before any value is made.
 """
 
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 
@@ -50,26 +51,10 @@ MOST_REPEATED: Final = 100_000
 """How much may be repeated. Without a bound, forty lines can be more than any machine can read."""
 
 
-class Endless(NamedTuple):
-    """A part that no reader comes to the end of.
-
-    Attributes:
-        part: The part.
-        is_in_itself: Whether it contains itself; else it repeats too much.
-    """
-
-    part: Any
-    is_in_itself: bool
-
-
-def endless(
+def _too_much(
     whole: Any, inside: Callable[[Any], Iterable[Any]], size: Callable[[Any], int]
-) -> Endless | None:
-    """Look for a part that no reader comes to the end of.
-
-    Returns:
-        The first that was found; None if there is none.
-    """
+) -> tuple[Any, bool] | None:
+    """Find a part that repeats too much or contains itself; True stands for the latter."""
     sizes: dict[int, int] = {}  # of the parts as they would be if each object stood in one place
     written = 0
     around: set[int] = set()
@@ -82,14 +67,30 @@ def endless(
             written += own
             sizes[id(part)] = own + sum(sizes[id(each)] for each in inside(part))
             if sizes[id(part)] > written + MOST_REPEATED:
-                return Endless(part, is_in_itself=False)
+                return part, False
         elif id(part) in around:
-            return Endless(part, is_in_itself=True)
+            return part, True
         elif id(part) not in sizes:
             around.add(id(part))
             work.append((part, True))
             work += [(each, False) for each in inside(part)]
     return None
+
+
+def endless_data(data: Any) -> str | None:
+    """Say why no reader comes to the end of a dictionary; None if it does."""
+    found = _too_much(data, _mappings_and_lists, lambda _: 1)
+    if found is None:
+        return None
+    if found[1]:
+        return "it contains itself"
+    what = f"more than {MOST_REPEATED:,} of its mappings and lists are repeats"
+    return f'{what}; name the flow under "flows", and write {{"flow": name}}'
+
+
+def _mappings_and_lists(form: Any) -> list[Any]:
+    values = form.values() if is_mapping(form) else form if is_list(form) else []
+    return [each for each in values if is_mapping(each) or is_list(each)]
 
 
 TWICE: Final = "appears twice in one mapping"
@@ -105,10 +106,14 @@ def flaws(tree: Any) -> list[str]:
         Problems with their lines: aliases without an end, or else keys that a mapping has had
         before, of which YAML would keep the last.
     """
-    aliases = _endless(tree)
-    if aliases is not None:
-        return [aliases]
-    return [f"line {line}: {quoted(key)} {TWICE}" for line, key in _repeated(tree)]
+    found = None if tree is None else _too_much(tree, _inside, _length)
+    if found is None:
+        return [f"line {line}: {quoted(key)} {TWICE}" for line, key in _repeated(tree)]
+    node, is_in_itself = found
+    if is_in_itself:
+        return [f"line {_line(node)}: this contains an alias of itself"]
+    what = f"aliases repeat more than {MOST_REPEATED:,} characters"
+    return [f'line {_line(node)}: {what}; name the flow under "flows", and write {{flow: name}}']
 
 
 def line_of(tree: Any, way: tuple[object, ...]) -> int:
@@ -137,20 +142,6 @@ def line_of(tree: Any, way: tuple[object, ...]) -> int:
         else:
             break
     return line
-
-
-def _endless(tree: Any) -> str | None:
-    """Say which aliases stand for too much, or for something that they are in."""
-    found = None if tree is None else endless(tree, _inside, _length)
-    if found is None:
-        return None
-    line = f"line {_line(found.part)}"
-    if found.is_in_itself:
-        return f"{line}: this contains an alias of itself"
-    return (
-        f"{line}: aliases repeat more than {MOST_REPEATED:,} characters; "
-        'name the flow under "flows", and write {flow: name}'
-    )
 
 
 def _length(node: Any) -> int:

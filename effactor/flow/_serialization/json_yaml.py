@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._arguments import check_type
 from effactor._quoting import one_line, quoted
-from effactor.flow._checking import check_written
+from effactor.flow._checking import Checking, Problem
 from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import TWICE, flaws, line_of
 from effactor.flow._serialization.names import registry_of
@@ -17,7 +17,6 @@ from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Readin
 from effactor.flow._serialization.writing import to_dict
 
 if TYPE_CHECKING:
-    from effactor.flow._checking import Problem
     from effactor.flow._flow import Flow
     from effactor.flow._serialization.names import Names
 
@@ -144,7 +143,7 @@ def check_text(text: str, registry: Names, *, is_json: bool = False) -> tuple[Pr
     """
     reading = Reading(registry_of("check_text", registry))
     flow = (_of_json if is_json else _of_yaml)(text, reading)
-    return check_written(flow, {node: written_place(way) for node, way in reading.ways.items()})
+    return Checking({node: written_place(way) for node, way in reading.ways.items()}).whole(flow)
 
 
 def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -165,7 +164,6 @@ def _yaml(where: str) -> Any:
     try:
         import yaml
     except ModuleNotFoundError:
-        raise ModuleNotFoundError(
-            f"{where} needs PyYAML: pip install 'effactor[yaml]'", name="yaml"
-        ) from None
+        text = f"{where} needs PyYAML: pip install 'effactor[yaml]'"
+        raise ModuleNotFoundError(text, name="yaml") from None
     return yaml

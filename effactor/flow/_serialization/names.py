@@ -8,17 +8,15 @@ short name if no other object has the same short name.
 from __future__ import annotations
 
 import difflib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from types import BuiltinMethodType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
+from effactor.flow._concurrency import QuorumResult
 from effactor.flow._flow import Flow
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 Names: TypeAlias = "Registry | Mapping[str, Any] | ModuleType"
 """A registry, a mapping of names to objects, or a module."""
@@ -151,8 +149,7 @@ class Registry(Mapping[str, Any]):
         """
         found = self._short.get(name, [])
         if len(found) > 1:
-            candidates = " or ".join(map(repr, found))
-            return f"{name!r} is ambiguous: write {candidates}"
+            return f"{name!r} is ambiguous: write {' or '.join(map(repr, found))}"
         known = dict.fromkeys((*self, *self._short, *self._ordinary))
         nearest = difflib.get_close_matches(name, list(known), 3, 0.6)
         meant = f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
@@ -204,16 +201,12 @@ def registry_of(where: str, names: Any) -> Registry:
         return names
     if isinstance(names, Mapping | ModuleType):
         return Registry(names)  # pyright: ignore[reportUnknownArgumentType]
-    given = f"got {quoted(names)}{_instead(names)}"
-    raise TypeError(
-        f"{where}: registry must be a Registry, a mapping of names, or a module, {given}"
-    )
+    expected = "a Registry, a mapping of names, or a module"
+    raise TypeError(f"{where}: registry must be {expected}, got {quoted(names)}{_instead(names)}")
 
 
 def _always() -> tuple[Any, ...]:
     """List what every registry holds: ordinary types, and the functions of mixtures of agents."""
-    from effactor import moa
-    from effactor.flow._concurrency import QuorumResult
+    from effactor import moa  # here, because it imports this package
 
-    mixtures = (moa.LayerOutput, moa.directed, moa.output, moa.result)
-    return (*_TYPES, QuorumResult, *mixtures)
+    return (*_TYPES, QuorumResult, moa.LayerOutput, moa.directed, moa.output, moa.result)

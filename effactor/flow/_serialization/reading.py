@@ -14,24 +14,17 @@ from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
 from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
 from effactor.flow._loops import agent, loop, loop_with_state, pure
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import (
-    MOST_REPEATED,
-    endless,
-    is_data,
-    is_list,
-    is_mapping,
-)
+from effactor.flow._serialization.documents import endless_data, is_data, is_list, is_mapping
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.schedules import read
 from effactor.flow._serialization.writing import FORMAT
-from effactor.flow._step_table import OPTIONAL, STEPS
+from effactor.flow._step_table import OPTIONAL, STEPS, Kind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from effactor.flow._flow import Flow
     from effactor.flow._serialization.names import Names, Registry
-    from effactor.flow._step_table import Kind
 
 Way: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""
@@ -68,16 +61,10 @@ def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
         TypeError: If *registry* has a wrong type.
     """
     reading = Reading(registry_of("from_dict", registry))
-    found = endless(data, _mappings_and_lists, lambda _: 1)
-    if found is None:
-        return reading.document(data)
-    if found.is_in_itself:
-        raise BadFlow(("it contains itself",))
-    msg = (
-        f"more than {MOST_REPEATED:,} of its mappings and lists are repeats; name the flow under "
-        '"flows", and write {"flow": name}'
-    )
-    raise BadFlow((msg,))
+    problem = endless_data(data)
+    if problem is not None:
+        raise BadFlow((problem,))
+    return reading.document(data)
 
 
 def written_place(way: Way) -> str:
@@ -117,19 +104,18 @@ class Reading:
         if not is_mapping(data) or "flow" not in data:
             self._wrong((), 'expected a mapping with the key "flow"')
             return _NOTHING
-        document = data
-        self._known(document, ("format", "flow", "flows"), ())
-        form = document.get("format", FORMAT)
+        self._known(data, ("format", "flow", "flows"), ())
+        form = data.get("format", FORMAT)
         if form != FORMAT:
             self._wrong(("format",), f"unknown format {quoted(form)}; expected {FORMAT!r}")
-        parts: Any = document.get("flows", {})
+        parts: Any = data.get("flows", {})
         if not is_mapping(parts):
             self._wrong(("flows",), f"a mapping of names to flows, got {quoted(parts)}")
             parts = {}
         try:
             for name in self._in_order(parts):
                 self._parts[name] = self.flow(parts[name], ("flows", name))
-            return self.flow(document["flow"], ("flow",))
+            return self.flow(data["flow"], ("flow",))
         except RecursionError:
             self._wrong(("flow",), TOO_DEEP)
             return _NOTHING
@@ -159,49 +145,42 @@ class Reading:
 
     def flow(self, form: Any, way: Way) -> Flow[Any, Any]:
         """Read a flow: one step, or a list of them."""
-        if not is_list(form):
-            return self._step(None, form, way)
-        steps = form
-        if not steps:
-            self._wrong(way, "a flow has at least one step")
-            return _NOTHING
+        steps: list[tuple[Any, Way]] = [(form, way)]
+        if is_list(form):
+            steps = [(step, (*way, index)) for index, step in enumerate(form)]
         current: Flow[Any, Any] | None = None
-        for index, step in enumerate(steps):
-            current = self._step(current, step, (*way, index))
-        assert current is not None
-        return current
+        for step, inner in steps:
+            current = self._step(current, step, inner)
+            self.ways.setdefault(id(current), inner)
+        if current is None:
+            self._wrong(way, "a flow has at least one step")
+        return current or _NOTHING
 
     def _step(self, current: Flow[Any, Any] | None, step: Any, way: Way) -> Flow[Any, Any]:
-        made = self._with_step(current, step, way)
-        self.ways.setdefault(id(made), way)
-        return made
-
-    def _with_step(self, current: Flow[Any, Any] | None, step: Any, way: Way) -> Flow[Any, Any]:
         if isinstance(step, str):
             step = {"agent": step}
         if not is_mapping(step) or not step:
             self._wrong(way, f"a step is a name or a mapping with one key, got {quoted(step)}")
             return current or _NOTHING
-        fields = step
-        name = next(iter(fields))
-        if set(fields) != {"agent", "timeout"} and len(fields) > 1:
-            keys = quoted([*fields])
+        name = next(iter(step))
+        if set(step) != {"agent", "timeout"} and len(step) > 1:
+            keys = quoted([*step])
             self._wrong(way, f"a step has one key, got {keys}; write a separate step for each")
-        if "agent" in fields:
-            inner = (*way, "agent") if len(fields) > 1 else way
-            beginning = self._agent(fields["agent"], fields.get("timeout"), inner)
+        if "agent" in step:
+            inner = (*way, "agent") if len(step) > 1 else way
+            beginning = self._agent(step["agent"], step.get("timeout"), inner)
         elif name == "flow":
-            beginning = self._part(fields[name], (*way, name))
+            beginning = self._part(step[name], (*way, name))
         elif name not in STEPS:
             self._wrong(way, f"{quoted(name)} is not a step{_meant(name, _STEP_NAMES)}")
             return current or _NOTHING
         elif name in _CREATE:
-            beginning = self._call(_CREATE[name], name, fields[name], (*way, name))
+            beginning = self._call(_CREATE[name], name, step[name], (*way, name))
         else:
             if current is None:
                 self._wrong(way, f"{name!r} needs a step before it")
                 current = _NOTHING
-            return self._call(getattr(current, name), name, fields[name], (*way, name))
+            return self._call(getattr(current, name), name, step[name], (*way, name))
         self.ways.setdefault(id(beginning), way)
         return beginning if current is None else current.flat_map(beginning)
 
@@ -270,8 +249,7 @@ class Reading:
         if not is_list(value):
             self._wrong(way, f"a list of flows, got {quoted(value)}")
             return [_NOTHING]
-        forms = value
-        return [self.flow(form, (*way, index)) for index, form in enumerate(forms)]
+        return [self.flow(form, (*way, index)) for index, form in enumerate(value)]
 
     def _object(self, name: Any, way: Way) -> Any:
         if not isinstance(name, str):
@@ -293,18 +271,15 @@ class Reading:
 
     def _state(self, value: Any, way: Way) -> Any:
         if is_mapping(value):
-            state = value
-            if set(state) == {"function"}:
-                return self._function(state["function"], way)
-            if set(state) == {"value"}:
-                value = state["value"]
+            if set(value) == {"function"}:
+                return self._function(value["function"], way)
+            if set(value) == {"value"}:
+                value = value["value"]
             else:
                 self._wrong(way, 'a mapping is written as {"value": {...}}')
         if not is_data(value):
-            what = (
-                "put a text in quotes, or use a function that returns the value, {function: name}"
-            )
-            self._wrong(way, f"{quoted(value)} cannot be written as JSON; {what}")
+            what = f"{quoted(value)} cannot be written as JSON; put a text in quotes, or"
+            self._wrong(way, f"{what} use a function that returns the value, {{function: name}}")
         return value
 
     def _schedule(self, value: Any, way: Way) -> Any:
@@ -322,12 +297,11 @@ class Reading:
         if not is_mapping(value):
             self._wrong(way, f"a mapping with {' and '.join(needed)}, got {quoted(value)}")
             return {}
-        fields = value
-        self._known(fields, known, way)
+        self._known(value, known, way)
         for name in needed:
-            if name not in fields:
+            if name not in value:
                 self._wrong(way, f"{name!r} is missing")
-        return fields
+        return value
 
     def _known(self, fields: dict[str, Any], known: tuple[str, ...], way: Way) -> None:
         for name in fields:
@@ -356,24 +330,17 @@ class Reading:
             raise BadFlow((*self._problems, "there may be more problems: reading stopped here"))
 
 
-def _mappings_and_lists(form: Any) -> list[Any]:
-    """List those in a mapping or a list."""
-    values = form.values() if is_mapping(form) else form if is_list(form) else []
-    return [each for each in values if is_mapping(each) or is_list(each)]
-
-
 def _references(form: Any) -> Iterator[str]:
     """Yield the names of the parts that a form refers to."""
     work = [form]
     while work:
         each = work.pop()
         if is_mapping(each):
-            fields = each
-            name = fields.get("flow")
-            if len(fields) == 1 and isinstance(name, str):
+            name = each.get("flow")
+            if len(each) == 1 and isinstance(name, str):
                 yield name
             else:
-                work += fields.values()
+                work += each.values()
         elif is_list(each):
             work += each
 

@@ -13,12 +13,7 @@ from effactor._quoting import quoted
 from effactor.schedules._basic import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule
 
-_FUNCTIONS: Final[dict[str, Any]] = {
-    "exponential": exponential,
-    "fixed": fixed,
-    "recurs": recurs,
-    "spaced": spaced,
-}
+_FUNCTIONS: Final[dict[str, Any]] = {f.__name__: f for f in (exponential, fixed, recurs, spaced)}
 _METHODS: Final = frozenset(("then", "up_to"))
 
 _LONGEST: Final = 1_000
@@ -40,11 +35,7 @@ def written(schedule: Schedule[Any]) -> str | None:
 
 
 def read(text: str) -> Schedule[Any]:
-    """Read a schedule.
-
-    Args:
-        text: Such as `exponential(0.1) & recurs(3)`.
-    """
+    """Read a schedule, such as `exponential(0.1) & recurs(3)`."""
     if len(text) > _LONGEST:
         raise ValueError(f"a schedule has at most {_LONGEST:,} characters, got {len(text):,}")
     try:
@@ -54,9 +45,7 @@ def read(text: str) -> Schedule[Any]:
             f"{quoted(text)} is not a schedule; write for example exponential(0.1) & recurs(3)"
         ) from None
     if not isinstance(value, Schedule):
-        raise ValueError(  # noqa: TRY004 - it is the text that is wrong
-            f"{quoted(text)} is not a schedule; write a number without quotes"
-        )
+        raise ValueError(f"{quoted(text)} is not a schedule; write a number without quotes")  # noqa: TRY004 - it is the text that is wrong
     return value  # pyright: ignore[reportUnknownVariableType]
 
 
@@ -78,9 +67,7 @@ def _evaluated(expression: ast.expr, text: str) -> Any:
             function = getattr(schedule, name)
         case _:
             what = f"{quoted(ast.unparse(expression))} in {quoted(text)}"
-            raise ValueError(
-                f"{what} is unknown; the functions are {', '.join(sorted(_FUNCTIONS))}"
-            )
+            raise ValueError(f"{what} is unknown; the functions are {', '.join(_FUNCTIONS)}")
     arguments = [_evaluated(argument, text) for argument in expression.args]
     # Of **names the keyword is None, which no function takes.
     named: Any = {each.arg: _evaluated(each.value, text) for each in expression.keywords}

@@ -8,13 +8,16 @@ from effactor.actors._actor import Actor
 from effactor.flow._flow import Flow
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.writing import FORMAT
-from effactor.flow._step_table import BEGINNINGS, OPTIONAL, STEPS
+from effactor.flow._step_table import OPTIONAL, STEPS
 
 if TYPE_CHECKING:
     from effactor.flow._serialization.names import Names
     from effactor.flow._step_table import Kind
 
 _FLOW: Final = {"$ref": "#/$defs/flow"}
+_AGENT: Final = {"$ref": "#/$defs/agent"}
+_BEGINNING: Final = {"$ref": "#/$defs/beginning"}
+_STEP: Final = {"$ref": "#/$defs/step"}
 _FUNCTION: Final = {"$ref": "#/$defs/function"}
 
 
@@ -39,51 +42,23 @@ _KINDS: Final[dict[Kind, Any]] = {
     "state": True,
 }
 
-_ABOUT: Final = {
-    "pure": "Applies a function to the input",
-    "zip_all": "Runs flows concurrently, each with its own input",
-    "broadcast": "Runs flows concurrently with the same input",
-    "race": "Returns the output or failure of the first flow that ends",
-    "first_success": "Returns the first successful output",
-    "at_least": "Requires a number of successful flows",
-    "loop": "Repeats a flow until Done",
-    "loop_with_state": "Repeats a flow until Done, with a state",
-    "zip": "Runs another flow concurrently with the steps before",
-    "map": "Applies a function to the output",
-    "flat_map": "Continues with a flow, or with the flow that a function returns",
-    "branch": "Continues with the flow for the type of the output",
-    "branch_on": "Continues with one of two flows",
-    "recover": "Returns another output after a failure",
-    "recover_with": "Runs a flow with the exception after a failure",
-    "fallback_to": "Runs a flow with the same input after a failure",
-    "divert_to": "Runs a flow in the background for some outputs",
-    "notify": "Runs a flow in the background with the output",
-    "tap": "Runs a flow with the output, and keeps the output",
-    "guard": "Fails unless a flow returns true for the output",
-    "filter": "Fails unless a function returns true for the output",
-    "and_then": "Calls a function with the output",
-    "timeout": "Limits the time of the steps before, in seconds",
-    "retry": "Repeats the steps before after a failure",
-    "concurrency": "Limits the number of concurrent agents in the steps before",
-}
-
 
 def _step(name: str) -> dict[str, Any]:
     fields: dict[str, Any] = {field: _KINDS[kind] for field, kind in STEPS[name].fields.items()}
     more = {field: fields.pop(field) for field in OPTIONAL if field in fields}
     value = _fields(fields, more) if len(fields) + len(more) > 1 else fields.popitem()[1]
-    return {**_fields({name: value}), "description": _ABOUT[name]}
+    return {**_fields({name: value}), "description": STEPS[name].about}
 
 
 _BEGINNINGS: Final = (
     {
-        **_fields({"agent": {"$ref": "#/$defs/agent"}}, {"timeout": _KINDS["seconds"]}),
+        **_fields({"agent": _AGENT}, {"timeout": _KINDS["seconds"]}),
         "description": "Runs a new agent, with a time limit",
     },
-    *map(_step, BEGINNINGS),
+    *(_step(name) for name, step in STEPS.items() if step.begins),
     {**_fields({"flow": {"type": "string"}}), "description": 'A flow defined under "flows"'},
 )
-_STEPS: Final = tuple(_step(name) for name in STEPS if name not in BEGINNINGS)
+_STEPS: Final = tuple(_step(name) for name, step in STEPS.items() if not step.begins)
 
 
 def schema(registry: Names | None = None) -> dict[str, Any]:
@@ -99,40 +74,26 @@ def schema(registry: Names | None = None) -> dict[str, Any]:
     function: dict[str, Any] = {"type": "string", "description": "A function"}
     if registry is not None:
         names = registry_of("schema", registry)
-        agents: set[str] = set()
-        functions: set[str] = set()
+        every: set[str] = set()  # a function may make an agent
+        functions: set[str] = set()  # a class may be a function
         for name, value in names.items():
             called = {name, names.name_of(value) or name}
-            is_agent = isinstance(value, Flow) or (
-                isinstance(value, type) and issubclass(value, Actor)
-            )
-            (agents if is_agent else functions).update(called)
-        # A function may make an agent, and a class be a function.
-        agent["enum"], function["enum"] = sorted(agents | functions), sorted(functions)
-    step = {"anyOf": [{"$ref": "#/$defs/agent"}, *_BEGINNINGS, *_STEPS]}
+            every |= called
+            is_actor = isinstance(value, type) and issubclass(value, Actor)
+            if not is_actor and not isinstance(value, Flow):
+                functions |= called
+        agent["enum"], function["enum"] = sorted(every), sorted(functions)
+    named = {"type": "object", "additionalProperties": _FLOW, "description": "Flows with names"}
+    chain = {"type": "array", "prefixItems": [_BEGINNING], "items": _STEP, "minItems": 1}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "A flow of agents",
-        **_fields({"flow": _FLOW}, {"format": {"const": FORMAT}, "flows": _named_flows()}),
+        **_fields({"flow": _FLOW}, {"format": {"const": FORMAT}, "flows": named}),
         "$defs": {
             "agent": agent,
             "function": function,
-            "beginning": {"anyOf": [{"$ref": "#/$defs/agent"}, *_BEGINNINGS]},
-            "step": step,
-            "flow": {
-                "anyOf": [
-                    {"$ref": "#/$defs/beginning"},
-                    {
-                        "type": "array",
-                        "prefixItems": [{"$ref": "#/$defs/beginning"}],
-                        "items": {"$ref": "#/$defs/step"},
-                        "minItems": 1,
-                    },
-                ]
-            },
+            "beginning": {"anyOf": [_AGENT, *_BEGINNINGS]},
+            "step": {"anyOf": [_AGENT, *_BEGINNINGS, *_STEPS]},
+            "flow": {"anyOf": [_BEGINNING, chain]},
         },
     }
-
-
-def _named_flows() -> dict[str, Any]:
-    return {"type": "object", "additionalProperties": _FLOW, "description": "Flows with names"}

@@ -8,20 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-import effactor.flow._nodes as nodes
 from effactor._quoting import quoted
 from effactor.flow._arguments import a_flow
 from effactor.flow._chains import as_read, chain_of, inside, place_of
 from effactor.flow._flow import Flow
-from effactor.flow._nodes import BadFlow
+from effactor.flow._nodes import Agent, BadFlow, FlatMap
 from effactor.flow._serialization.documents import is_data, is_mapping
 from effactor.flow._serialization.names import qualified, registry_of
 from effactor.flow._serialization.schedules import written
-from effactor.flow._step_table import STEP_NAMES, fields_of
+from effactor.flow._step_table import STEP_NAMES, Kind, fields_of
 
 if TYPE_CHECKING:
     from effactor.flow._serialization.names import Names, Registry
-    from effactor.flow._step_table import Kind
 
 FORMAT: Final = "effactor.flow/1"
 
@@ -94,10 +92,10 @@ class _Writing:
 
     def _step(self, node: Any, place: str) -> Any:
         match node:
-            case nodes.Agent(time_limit=limit):
+            case Agent(time_limit=limit):
                 agent = self._name(node.agent, place)
                 return agent if limit is None else {"agent": agent, "timeout": limit}
-            case nodes.FlatMap(next=following) if isinstance(following, Flow):
+            case FlatMap(next=following) if isinstance(following, Flow):
                 form = self._flow(following)
                 # Alone it says the same, unless it is a list.
                 return {"flat_map": form} if isinstance(form, list) else form
@@ -109,9 +107,8 @@ class _Writing:
                     field: self._value(kind, value, place + where)
                     for field, kind, value, where in fields_of(node)
                 }
-                return {
-                    STEP_NAMES[node.__class__]: fields if len(fields) > 1 else fields.popitem()[1]
-                }
+                name = STEP_NAMES[node.__class__]
+                return {name: fields if len(fields) > 1 else fields.popitem()[1]}
 
     def _value(self, kind: Kind, value: Any, place: str) -> Any:
         match kind:
@@ -145,24 +142,20 @@ class _Writing:
                 else "add it to the registry, Registry(module, name=object)"
             )
             self._problems.append(f"{place}: {what} has no name that a file can use; {advice}")
-            return ""
-        return name
+        return name or ""
 
     def _schedule(self, schedule: Any, place: str) -> str:
         text = written(schedule)
         if text is None:
-            self._problems.append(
-                f"{place}: {quoted(schedule)} cannot be written: only short schedules without "
-                "functions can"
-            )
+            why = "only short schedules without functions can"
+            self._problems.append(f"{place}: {quoted(schedule)} cannot be written: {why}")
         return text or ""
 
     def _state(self, state: Any, place: str) -> Any:
         if callable(state):
             return {"function": self._name(state, place)}
         if not is_data(state):
-            self._problems.append(
-                f"{place}: {quoted(state)} cannot be written as JSON; use a function instead"
-            )
+            advice = "use a function instead"
+            self._problems.append(f"{place}: {quoted(state)} cannot be written as JSON; {advice}")
         # What looks like the form above is told from it.
         return {"value": state} if is_mapping(state) else state
