@@ -1,9 +1,8 @@
 """`ChatCompletions`: a client for language models with an OpenAI-compatible HTTP endpoint.
 
-httpx-sse does not bound what it keeps, and takes a byte order mark for a part of the first line.
-
 Most model servers have such an endpoint: vLLM, llama.cpp, Ollama, LM Studio, and the servers of the
-vendors.
+vendors. They stream a response as server-sent events. These are parsed here, because httpx-sse does
+not bound what it keeps, and takes a byte order mark for a part of the first line.
 """
 
 from __future__ import annotations
@@ -45,11 +44,7 @@ class ServerSentEvents:
         return len(self._line) + len(self._data)
 
     def feed(self, chunk: bytes) -> Iterator[str]:
-        """Take more of the stream.
-
-        Args:
-            chunk: The next bytes.
-        """
+        """Take the next bytes of the stream, and yield the data of the events that they end."""
         if self._is_after_return:
             chunk = chunk.removeprefix(b"\n")  # the second half of the end of a line
         self._is_after_return = chunk.endswith(b"\r")
@@ -75,10 +70,7 @@ class ServerSentEvents:
 _OK: Final = 200
 _MOVED: Final = "change url to the new address; the API key is not sent to a redirect"
 _ADVICE: Final = {
-    301: _MOVED,
-    302: _MOVED,
-    307: _MOVED,
-    308: _MOVED,
+    **dict.fromkeys((301, 302, 307, 308), _MOVED),
     400: "check the name of the model and the parameters",
     401: "use a valid api_key",
     403: "use an api_key that has access to this model",
@@ -88,13 +80,11 @@ _ADVICE: Final = {
 
 # In bytes. An event has one part of an answer: usually one token, in 300 bytes.
 _LARGEST_REFUSAL: Final = 2**16
-_EMPTY: Final = (
-    "the response has neither text nor a finish_reason",
-    "check that the endpoint is OpenAI-compatible",
-)
 _LARGEST_EVENT: Final = 2**20
 _LARGEST_ANSWER: Final = 2**25
 
+_COMPATIBLE: Final = "check that the endpoint is OpenAI-compatible"
+_EMPTY: Final = "the response has neither text nor a finish_reason", _COMPATIBLE
 _AT_LIMIT: Final = (
     "the response reached the limit of tokens",
     "ask for a shorter response, or allow more tokens",
@@ -105,14 +95,9 @@ _FOR_TOOL: Final = (
 )
 _FILTERED: Final = "a content filter stopped the response", "change the request"
 INCOMPLETE: Final[dict[Any, tuple[str, str]]] = {
-    "length": _AT_LIMIT,
-    "max_tokens": _AT_LIMIT,
-    "tool_calls": _FOR_TOOL,
-    "function_call": _FOR_TOOL,
-    "tool_use": _FOR_TOOL,
-    "content_filter": _FILTERED,
-    "guardrail_intervened": _FILTERED,
-    "safety": _FILTERED,
+    **dict.fromkeys(("length", "max_tokens"), _AT_LIMIT),
+    **dict.fromkeys(("tool_calls", "function_call", "tool_use"), _FOR_TOOL),
+    **dict.fromkeys(("content_filter", "guardrail_intervened", "safety"), _FILTERED),
     "refusal": ("the model refused the request", "change the request"),
 }
 """What happened, and what to do, for each `finish_reason` of an answer that is not whole."""
@@ -155,8 +140,7 @@ async def parts_of(response: httpx.Response) -> AsyncIterator[str]:
         beginning = beginning or chunk
         size += len(chunk)
         if size > _LARGEST_ANSWER or events.pending > _LARGEST_EVENT:
-            reason = "the response is too long for a language model"
-            raise BadAnswer(reason, "check the URL")
+            raise BadAnswer("the response is too long for a language model", "check the URL")
         await sleep(0)  # thousands of small chunks may be there already: others have their turn
     if "[DONE]" in events.feed(b"\n\n"):  # some servers leave out the empty line after it
         if says:
@@ -166,9 +150,8 @@ async def parts_of(response: httpx.Response) -> AsyncIterator[str]:
     reason = f"the response ({kind}) ended without [DONE], so it may be incomplete"
     if data is None and beginning:
         reason += f"; the response is: {_reason_in(beginning.decode(errors='replace'))}"
-    raise BadAnswer(
-        reason, "check the log of the server, and whether the server supports streaming"
-    )
+    advice = "check the log of the server, and whether the server supports streaming"
+    raise BadAnswer(reason, advice)
 
 
 async def _refusal(response: httpx.Response) -> BadAnswer:
@@ -199,7 +182,7 @@ def _part_of(data: str) -> tuple[str, str]:
         ending: str = _typed(str, choice.get("finish_reason"))
     except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
         reason = f"an event of the response is not a chat completion chunk: '{data}'"
-        raise BadAnswer(reason, "check that the endpoint is OpenAI-compatible") from None
+        raise BadAnswer(reason, _COMPATIBLE) from None
     if delta.get("tool_calls") or delta.get("function_call"):
         ending = "tool_calls"  # some servers say "stop" all the same
     elif delta.get("refusal"):
@@ -267,9 +250,8 @@ class ChatCompletions:
         if key is None:
             return
         if not isinstance(key, str):
-            raise TypeError(
-                f"ChatCompletions: api_key must be a string, got a {type(key).__name__}"
-            )
+            kind = type(key).__name__  # not the value, which is a secret
+            raise TypeError(f"ChatCompletions: api_key must be a string, got a {kind}")
         key = key.strip()  # one that was read from a file ends in a newline
         if not (key.isascii() and key.isprintable()):
             raise ValueError(
@@ -298,13 +280,14 @@ class ChatCompletions:
             "messages": [{"role": each.role, "content": each.content} for each in messages],
             "stream": True,
         }
+        headers = {"Accept-Encoding": "identity"}  # a few compressed bytes can stand for gigabytes
+        if proof := self._authorization():
+            headers["Authorization"] = proof
         try:
             # A client for each answer: one that stays would belong to one event loop.
             async with (
                 http.AsyncClient(timeout=self.timeout, verify=_trusted()) as client,
-                client.stream(
-                    "POST", self.endpoint, json=request, headers=self._headers()
-                ) as response,
+                client.stream("POST", self.endpoint, json=request, headers=headers) as response,
             ):
                 async for text in parts_of(response):
                     yield text
@@ -323,13 +306,6 @@ class ChatCompletions:
         reason, advice, status = problem
         # Not within `except`: httpx's error would be its context, and has the request with the key.
         raise ModelFailed(self.endpoint, self._without_secrets(reason), advice, status)
-
-    def _headers(self) -> dict[str, str]:
-        # Not compressed: a few bytes could stand for gigabytes.
-        headers = {"Accept-Encoding": "identity"}
-        if proof := self._authorization():
-            headers["Authorization"] = proof
-        return headers
 
     def _authorization(self) -> str:
         url = _httpx().URL(self.url)
@@ -367,9 +343,8 @@ def _httpx() -> Any:
     try:
         import httpx
     except ModuleNotFoundError:
-        raise ModuleNotFoundError(
-            "ChatCompletions needs HTTPX: pip install 'effactor[http]'", name="httpx"
-        ) from None
+        text = "ChatCompletions needs HTTPX: pip install 'effactor[http]'"
+        raise ModuleNotFoundError(text, name="httpx") from None
     return httpx
 
 

@@ -10,19 +10,9 @@ from __future__ import annotations
 from contextvars import ContextVar
 from dataclasses import dataclass
 from itertools import count
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    Final,
-    Generic,
-    Literal,
-    NamedTuple,
-    Protocol,
-    TypeAlias,
-    final,
-)
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
 
-from typing_extensions import TypeVar
+from typing_extensions import Protocol, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -33,12 +23,7 @@ if TYPE_CHECKING:
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 
 TaskEventType: TypeAlias = Literal[
-    "task_started",
-    "task_progress",
-    "task_chunk",
-    "task_completed",
-    "task_failed",
-    "task_cancelled",
+    "task_started", "task_progress", "task_chunk", "task_completed", "task_failed", "task_cancelled"
 ]
 
 

@@ -39,10 +39,8 @@ class LangChainModel:
         try:
             from langchain_core.runnables import Runnable
         except ModuleNotFoundError:
-            raise ModuleNotFoundError(
-                "LangChainModel needs LangChain: pip install 'effactor[langchain]'",
-                name="langchain_core",
-            ) from None
+            text = "LangChainModel needs LangChain: pip install 'effactor[langchain]'"
+            raise ModuleNotFoundError(text, name="langchain_core") from None
         given: Any = self.runnable
         if not isinstance(given, Runnable):
             raise TypeError(

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias, fina
 
 from typing_extensions import override
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 
@@ -36,9 +37,7 @@ class ChatMessage:
         if self.role not in _ROLES:
             known = ", ".join(map(repr, _ROLES))
             raise ValueError(f"ChatMessage: role must be one of {known}, got {quoted(self.role)}")
-        content: Any = self.content
-        if not isinstance(content, str):
-            raise TypeError(f"ChatMessage: content must be a string, got {quoted(content)}")
+        check_type("ChatMessage", "content", self.content, str, "a string")
 
 
 class LanguageModel(Protocol):

@@ -102,12 +102,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             RuntimeError: If the run has not ended, or ended with an exception.
         """
         if self._result is None:
-            msg = f"run {self.run_id!r} has no result yet; iterate over all its events, or await it"
+            why = " yet; iterate over all its events, or await it"
             if self._over:
-                msg = (
-                    f"run {self.run_id!r} has no result, because it failed or its loop ended early"
-                )
-            raise RuntimeError(msg) from self._failure
+                why = ", because it failed or its loop ended early"
+            raise RuntimeError(f"run {self.run_id!r} has no result{why}") from self._failure
         return self._result
 
     @override
@@ -352,14 +350,9 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         """Stop the run if it is not used any more. Warn if it was never iterated or awaited."""
         self._forgotten()
         if not (self._has_begun or self._aborted or sys.is_finalizing()):
-            warnings.warn(
-                (
-                    f"run {self.run_id!r} was never started; write await system.run(...), or "
-                    "iterate over the run"
-                ),
-                RuntimeWarning,
-                stacklevel=2,
-            )
+            hint = "write await system.run(...), or iterate over the run"
+            text = f"run {self.run_id!r} was never started; {hint}"
+            warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     @override
     def _forgotten(self) -> None:

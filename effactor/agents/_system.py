@@ -9,9 +9,8 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from typing_extensions import TypeVar, Unpack, override
 
+from effactor._arguments import check_type, seconds
 from effactor._arguments import count as a_count
-from effactor._arguments import seconds
-from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor, check_agent
 from effactor.agents._run import AgentRun
 from effactor.agents._task import Task
@@ -80,12 +79,8 @@ class AgentSystem:
         Args:
             actor_system: The actor system of the agents; None creates a new one.
         """
-        given: Any = actor_system
-        if given is not None and not isinstance(given, ActorSystem):
-            raise TypeError(
-                "AgentSystem: actor_system must be an ActorSystem, "
-                f'got {quoted(given)}; write AgentSystem(ActorSystem("name"))'
-            )
+        kind, hint = ActorSystem | None, '; write AgentSystem(ActorSystem("name"))'
+        check_type("AgentSystem", "actor_system", actor_system, kind, "an ActorSystem", hint)
         self.actor_system: ActorSystem = ActorSystem() if actor_system is None else actor_system
         runs = _RUNS.setdefault(self.actor_system, _Runs())
         self._runs, self._numbers = runs.by_id, runs.numbers
@@ -128,20 +123,13 @@ class AgentSystem:
         check_spawn("run", agent, run_id, "agent", "run_id")
         check_agent("run", agent)
         seconds("run", "timeout", timeout)
-        if run_id is None:
-            name = self._free_name()
-        elif run_id in self._runs:
-            raise ValueError(
-                f"run: run_id {run_id!r} belongs to another run that has not ended; leave out "
-                "run_id"
-            )
-        else:
-            name = run_id
+        if run_id is not None and run_id in self._runs:
+            what = f"run_id {run_id!r} belongs to another run that has not ended"
+            raise ValueError(f"run: {what}; leave out run_id")
+        name = self._free_name() if run_id is None else run_id
+        system, ahead = system_of(self.actor_system), a_count("run", "credits", credits)
         task = Task(input, name)
-        ahead = a_count("run", "credits", credits)
-        run: AgentRun[Out] = AgentRun(
-            system_of(self.actor_system), agent, task, timeout, ahead, self._forget
-        )
+        run: AgentRun[Out] = AgentRun(system, agent, task, timeout, ahead, self._forget)
         self._runs[name] = run
         return run
 

@@ -1,7 +1,7 @@
 """`LoggingMiddleware` and `TimingMiddleware`: log and measure what an actor handles.
 
-Durations are counted in buckets whose bounds grow by a constant factor, as in HdrHistogram (Tene).
-So percentiles are exact to 5 %, and the memory is limited.
+`TimingMiddleware` counts durations in buckets whose bounds grow by a constant factor, as in
+HdrHistogram (Tene). So percentiles are exact to 5 %, and the memory is limited.
 """
 
 from __future__ import annotations

@@ -2,51 +2,40 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, final
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import waiting_time
+import effactor.stream_agents._instances as instances
+from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
-from effactor.stream_agents._instances import (
-    TestedAgent,
-    check_parameter,
-    needs_order,
-    types_of,
-    yields,
-)
 from effactor.stream_agents._replies import Envelope
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.topics._codecs import Encoded
-from effactor.topics._topic import Topic
+from effactor.topics._topic import Key, Topic
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
-    from collections.abc import (
-        AsyncGenerator,
-        AsyncIterable,
-        AsyncIterator,
-        Awaitable,
-        Callable,
-        Coroutine,
-        Iterable,
-    )
+    from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterable
 
     from effactor.programs._program import Program
     from effactor.stream_agents._intake import Intake
     from effactor.stream_agents._streams import StreamT
     from effactor.streams._stream import Stream
-    from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System
 
 V = TypeVar("V")
 R = TypeVar("R")
+
+Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
+"""The values for `map` and `join`: an iterable or an async iterable."""
 
 _AT_ONCE: Final = 100
 """How many asks of `map` and `join` wait for replies at the same time."""
@@ -79,7 +68,7 @@ class StreamAgent(Generic[V, R]):
         sinks: tuple[Any, ...],
     ) -> None:
         """Define the agent."""
-        check_parameter(f"agent {name}", function)
+        instances.check_parameter(f"agent {name}", function)
         self.function: Final = function
         self.name: Final = name
         self.group: Final = f"{topic.app.id}-{name}"
@@ -88,18 +77,13 @@ class StreamAgent(Generic[V, R]):
         self.running: int = 0  # how many instances run in this process
         self._seen = -_SEEN_FOR  # when another process was last known to run it
         self.sinks: Final = [self._sink(sink) for sink in sinks]
-        if not yields(f"agent {name}", function) and sinks:
-            raise TypeError(
-                f"agent {name}: the function never yields, so its sinks would receive nothing; "
-                "write `yield value`"
-            )
-        what = needs_order(function) if concurrency > 1 else None
-        if what is not None:
-            raise ValueError(
-                f"agent {name}: {what} needs events in order; write concurrency=1, and start more "
-                "workers"
-            )
-        topic.serve(concurrency, types_of(function))
+        if not instances.yields(f"agent {name}", function) and sinks:
+            what = "the function never yields, so its sinks would receive nothing"
+            raise TypeError(f"agent {name}: {what}; write `yield value`")
+        if concurrency > 1 and (step := instances.needs_order(function)):
+            hint = "write concurrency=1, and start more workers"
+            raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
+        topic.serve(concurrency, instances.types_of(function))
 
     def _sink(self, sink: Any) -> Callable[[Intake, int, Any], Any]:
         """Return the function that gives a sink what the agent yields for an event."""
@@ -110,9 +94,8 @@ class StreamAgent(Generic[V, R]):
             return to.give  # type: ignore[no-any-return]
         if isinstance(sink, Topic):
             return lambda intake, event, value: intake.publish(to, value, event=event)
-        if not callable(sink):
-            what = "a sink must be a function, a topic or an agent"
-            raise TypeError(f"agent {self.name}: {what}, got {quoted(sink)}")
+        what = "a function, a topic or an agent"
+        check_type(f"agent {self.name}", "a sink", sink, Callable, what)
         return lambda _intake, _event, value: to(value)
 
     # ------------------------------------------------------------ one event
@@ -187,10 +170,9 @@ class StreamAgent(Generic[V, R]):
 
         The arguments are those of `ask`. The other agent receives the reply as an event.
         """
-        message = value
         if reply_to is not None:
-            message = Envelope(value, correlation_id or "", _name_of(reply_to))
-        await self._send(message, key, partition)
+            value = Envelope(value, correlation_id or "", _name_of(reply_to))
+        await self._send(value, key, partition)
 
     async def _send(self, message: Any, key: Key | None, partition: int | None) -> None:
         if not self.running:
@@ -231,19 +213,19 @@ class StreamAgent(Generic[V, R]):
         Raises:
             ActorStopped: If no worker runs the agent; *value* is what it is to get.
         """
-        topic = self.topic
-        if not self.running:
-            broker = topic.app.connected().system.topics.broker
-            if broker.members(topic.name, self.group) == 0:
-                raise ActorStopped(self.name, value, _IN_NO_WORKER)
-        return topic
+        if not self.running and self._runs_nowhere():
+            raise ActorStopped(self.name, value, _IN_NO_WORKER)
+        return self.topic
+
+    def _runs_nowhere(self) -> bool:
+        """Tell whether this is certain; a broker on a server does not know it at once."""
+        broker = self.topic.app.connected().system.topics.broker
+        return not self.running and broker.members(self.topic.name, self.group) == 0
 
     def has_ended(self, why: str) -> None:
         """Note that an instance has ended. If no other instance can reply, end all asks."""
-        here = self.topic.app.connected()
-        members = here.system.topics.broker.members(self.topic.name, self.group)
-        if not self.running and members == 0:
-            here.replies.end(self.name, why)
+        if self._runs_nowhere():
+            self.topic.app.connected().replies.end(self.name, why)
 
     async def _ask(
         self,
@@ -258,16 +240,11 @@ class StreamAgent(Generic[V, R]):
         waiting_time("ask", timeout)
         if not self.running:
             await self._look_elsewhere(value)
-        app = self.topic.app
-        here = app.connected()
-        reply = await here.replies.ask(
-            self.name,
-            value,
-            lambda envelope: self._publish(here.system, envelope, key, partition),
-            app.ask_timeout if timeout is None else timeout,
-            reply_to=None if reply_to is None else _name_of(reply_to),
-            correlation_id=correlation_id,
-        )
+        here = self.topic.app.connected()
+        send = partial(self._publish, here.system, key=key, partition=partition)
+        seconds = self.topic.app.ask_timeout if timeout is None else timeout
+        name = None if reply_to is None else _name_of(reply_to)
+        reply = await here.replies.ask(self.name, value, send, seconds, name, correlation_id)
         if reply.dropped:
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
@@ -277,7 +254,7 @@ class StreamAgent(Generic[V, R]):
 
     # ------------------------------------------------------------ many events
 
-    def map(self, values: Iterable[V] | AsyncIterable[V]) -> AsyncIterator[R]:
+    def map(self, values: Many[V]) -> AsyncIterator[R]:
         """Ask for each value, and yield the replies in the order of their arrival.
 
         Write `async for reply in agent.map(values)`. The number of values is unlimited; at most 100
@@ -285,19 +262,15 @@ class StreamAgent(Generic[V, R]):
         """
         return aiter(self.topic.app.connected().system.public.items(self.free_map(values)))
 
-    def kvmap(
-        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
-    ) -> AsyncIterator[R]:
+    def kvmap(self, items: Many[tuple[Key, V]]) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
         return aiter(self.topic.app.connected().system.public.items(self.free_kvmap(items)))
 
-    async def join(self, values: Iterable[V] | AsyncIterable[V]) -> list[R]:
+    async def join(self, values: Many[V]) -> list[R]:
         """Ask for each value, and return all replies in the order of the values."""
         return await self.topic.app.connected().system.public.run_free(self.free_join(values))
 
-    async def kvjoin(
-        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
-    ) -> list[R]:
+    async def kvjoin(self, items: Many[tuple[Key, V]]) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
         return await self.topic.app.connected().system.public.run_free(self.free_kvjoin(items))
 
@@ -313,23 +286,19 @@ class StreamAgent(Generic[V, R]):
         """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
         return free_call(self._ask, value, key, None, None, None, timeout).refine(AskFailed)
 
-    def free_map(self, values: Iterable[V] | AsyncIterable[V]) -> Stream[R, AskFailed]:
+    def free_map(self, values: Many[V]) -> Stream[R, AskFailed]:
         """Return the replies of `map` as a stream for programs."""
         return stream_of(values).traverse(self.free_ask, _AT_ONCE, ordered=False)
 
-    def free_kvmap(
-        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
-    ) -> Stream[R, AskFailed]:
+    def free_kvmap(self, items: Many[tuple[Key, V]]) -> Stream[R, AskFailed]:
         """Return the replies of `kvmap` as a stream for programs."""
         return stream_of(items).traverse(self._ask_pair, _AT_ONCE, ordered=False)
 
-    def free_join(self, values: Iterable[V] | AsyncIterable[V]) -> Program[list[R], AskFailed]:
+    def free_join(self, values: Many[V]) -> Program[list[R], AskFailed]:
         """Return a program that asks, like `join`."""
         return stream_of(values).traverse(self.free_ask, _AT_ONCE).to_list()
 
-    def free_kvjoin(
-        self, items: Iterable[tuple[Key, V]] | AsyncIterable[tuple[Key, V]]
-    ) -> Program[list[R], AskFailed]:
+    def free_kvjoin(self, items: Many[tuple[Key, V]]) -> Program[list[R], AskFailed]:
         """Return a program that asks, like `kvjoin`."""
         return stream_of(items).traverse(self._ask_pair, _AT_ONCE).to_list()
 
@@ -337,13 +306,13 @@ class StreamAgent(Generic[V, R]):
         return self.free_ask(item[1], key=item[0])
 
     @asynccontextmanager
-    async def test_context(self) -> AsyncGenerator[TestedAgent[V, R]]:
+    async def test_context(self) -> AsyncGenerator[instances.TestedAgent[V, R]]:
         """Run the app's agents in a test, with a broker in memory, without tasks and timers.
 
         `async with adding.test_context() as agent: assert await agent.put(Add(2, 2)) == 4`
         """
         async with self.topic.app.test_context():
-            yield TestedAgent(self)
+            yield instances.TestedAgent(self)
 
     @override
     def __repr__(self) -> str:

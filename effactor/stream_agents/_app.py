@@ -112,9 +112,8 @@ class App:
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
         if key_type not in (None, str, int):
-            raise TypeError(
-                f"app.topic{names}: key_type must be str or int, got {quoted(key_type)}"
-            )
+            where = f"app.topic{names}"
+            raise TypeError(f"{where}: key_type must be str or int, got {quoted(key_type)}")
         return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
 
     @overload
@@ -159,19 +158,15 @@ class App:
             ValueError: If the app already has an agent of this name, or the topic has too few
                 partitions.
         """
-        if topic is not None and not isinstance(topic, AppTopic):  # pyright: ignore[reportUnnecessaryIsInstance]
-            what = "topic must be the result of app.topic(...); without a topic, write @app.agent()"
-            msg = f"app.agent: {what}, got {quoted(topic)}"
-            raise TypeError(msg)
+        what = "the result of app.topic(...); without a topic, write @app.agent()"
+        check_type("app.agent", "topic", topic, AppTopic | None, what)
         count("app.agent", "concurrency", concurrency)
 
         def define(function: Any) -> StreamAgent[Any, Any]:
             own = name or self.name_of(function)
             if own in self.agents:
-                raise ValueError(
-                    f"{self!r} already has an agent {own!r}; set another name with "
-                    "@app.agent(name=...)"
-                )
+                hint = "set another name with @app.agent(name=...)"
+                raise ValueError(f"{self!r} already has an agent {own!r}; {hint}")
             read = topic or self.topic(own)
             agent = self.agents[own] = StreamAgent(function, own, read, concurrency, tuple(sink))
             return agent
@@ -214,10 +209,8 @@ class App:
     def _task_of(self, where: str, function: Any) -> str:
         """Return the name of a function that is awaited."""
         if yields(where, function):
-            raise TypeError(
-                f"{where}: {quoted(function)} must not be a generator; use `async def` without "
-                "yield"
-            )
+            hint = "use `async def` without yield"
+            raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
         return self.name_of(function)
 
     def name_of(self, function: Any) -> str:
@@ -258,11 +251,8 @@ class App:
         # To ask asyncio which loop runs takes much longer.
         if here is None or not here.system.loop.is_running() or here.system.thread != get_ident():
             if self._broker is None:
-                reason = (
-                    "has not started, and its broker connects no other processes; write await "
-                    "app.start()"
-                )
-                raise ActorStopped(self.id, None, reason)
+                reason = "has not started, and its broker connects no other processes"
+                raise ActorStopped(self.id, None, f"{reason}; write await app.start()")
             here = self._system = AppSystem(self, self._broker)
         return here
 
@@ -355,7 +345,6 @@ def _broker_of(address: str) -> Broker | None:
         from effactor_interpreters.brokers.redis.broker import RedisBroker
 
         return RedisBroker(address)
-    scheme = quoted(address.partition(":")[0])
-    raise ValueError(
-        f"EFFACTOR_BROKER must be 'memory' or the URL of a Redis server, not one of {scheme}"
-    )
+    what = "EFFACTOR_BROKER must be 'memory' or the URL of a Redis server"
+    # Only the scheme: the rest may have a password.
+    raise ValueError(f"{what}, not one of {quoted(address.partition(':')[0])}")

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from contextvars import ContextVar
 from copy import deepcopy
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
-from effactor.stream_agents._table_rules import Contents, origin_of
+from effactor.stream_agents._table_rules import Contents, Entry, Origin, origin_of
 from effactor.topics._broker import Output
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.runtime.messages.dead_letters import LATE
@@ -23,7 +23,6 @@ from effactor_interpreters.runtime.messages.dead_letters import LATE
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.stream_agents._table_rules import Entry, Origin
     from effactor.streams._windows import Windows
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.system.system import System
@@ -52,10 +51,8 @@ def copied(table: str, value: Any) -> Any:
     copy = deepcopy(value)
     if copy != value:
         what = "a change inside this value cannot be detected, because its copy is not equal"
-        raise TypeError(
-            f"table {table!r}: {quoted(value)}: {what}; use a Record or a dataclass, or define "
-            "__eq__"
-        )
+        hint = "use a Record or a dataclass, or define __eq__"
+        raise TypeError(f"table {table!r}: {quoted(value)}: {what}; {hint}")
     return copy
 
 
@@ -68,23 +65,17 @@ class Changes:
     """
 
     def __init__(
-        self,
-        event: Any,
-        time: datetime,
-        id: str = "",  # noqa: A002 - the field's word
-        group: str = "",
-        *,
-        concurrency: int = 1,
+        self, event: Any, time: datetime, name: str = "", group: str = "", *, concurrency: int = 1
     ) -> None:
         """Begin. From now on, this task changes tables for this event.
 
         Args:
-            id: Its id, such as `orders/3/1207`; "" if it comes from no topic.
+            name: Its id, such as `orders/3/1207`; "" if it comes from no topic.
             group: The consumer group, if the event comes again until it is acknowledged; or "".
         """
         self.event: Final = event
         self.time: Final = time
-        self.origin: Final = origin_of(id, group)
+        self.origin: Final = origin_of(name, group)
         self.concurrency: Final = concurrency
         self.values: Final[dict[Store, dict[Key, Any]]] = {}  # also those that were lent
         # What the values were that code has got to read, or to change in place.
@@ -100,8 +91,7 @@ class Changes:
 
     def has_only_read(self, store: Store, key: Key) -> bool:
         """Tell whether a value that was lent is as it was."""
-        place = store, key
-        return place in self.lent and self.lent[place] == self.values[store][key]
+        return (store, key) in self.lent and self.lent[store, key] == self.values[store][key]
 
     def check(self) -> None:
         """Make sure that the event may change what it has changed in place, as `change` does."""
@@ -133,22 +123,17 @@ def _current() -> Changes | None:
     return None if changes is None or changes.is_over else changes
 
 
-@final
+@dataclass(eq=False, repr=False)
 class Store:
     """What a table has in this process, with or without windows."""
 
-    def __init__(
-        self,
-        name: str,
-        changelog: Topic[Any],
-        default: Callable[[], Any] | None,
-        windows: Windows | None,
-    ) -> None:
-        self.name: Final = name
-        self.changelog: Final = changelog
-        self.default: Final = default
-        self.windows: Final = windows
-        self.contents: Contents[Any] = Contents(name)
+    name: str
+    changelog: Topic[Any]
+    default: Callable[[], Any] | None
+    windows: Windows | None
+
+    def __post_init__(self) -> None:
+        self.contents: Contents[Any] = Contents(self.name)
         self.system: System | None = None  # once the table has been restored
         self._early: list[tuple[Key, Any]] | None = None  # what comes while it is restored
         self._expiries: dict[int | None, datetime] = {}  # when to look for closed windows
@@ -156,9 +141,8 @@ class Store:
     async def restore(self, system: System) -> None:
         """Read the changelog, as far as it has come; `receive` gets the rest."""
         self.contents, self._early, self._expiries = Contents(self.name), [], {}
-        for key, entry in (await system.topics.broker.latest(self.changelog)).items():
-            self._apply(key, entry)
-        for key, entry in self._early:
+        latest = await system.topics.broker.latest(self.changelog)
+        for key, entry in (*latest.items(), *self._early):
             self._apply(key, entry)
         self._early, self.system = None, system
 
@@ -186,9 +170,8 @@ class Store:
         """Return what the event changes."""
         changes = _current()
         if changes is None:
-            raise RuntimeError(
-                f"table {self.name!r}: only an agent that handles an event can do this"
-            )
+            where = f"table {self.name!r}"
+            raise RuntimeError(f"{where}: only an agent that handles an event can do this")
         return changes
 
     def changed(self) -> dict[Key, Any]:
@@ -266,8 +249,7 @@ class Store:
                 )
             if self.windows is not None and clock is not None:
                 value = self.windows.open_in(value, clock)  # noqa: PLW2901 - without the closed ones
-            is_removed = value is NONE
-            entries[key] = None if is_removed else contents.changed(key, value, origin, clock)
+            entries[key] = None if value is NONE else contents.changed(key, value, origin, clock)
         if entries and clock is not None:
             entries = self._expired(clock, origin) | entries
         assert self.system is not None

@@ -3,19 +3,10 @@
 from __future__ import annotations
 
 import ast
+import inspect
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator
 from contextlib import aclosing
 from functools import partial
-from inspect import (
-    getclosurevars,
-    getsource,
-    isasyncgenfunction,
-    isawaitable,
-    iscoroutinefunction,
-    isroutine,
-    signature,
-    unwrap,
-)
 from textwrap import dedent
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_origin, get_type_hints
@@ -44,22 +35,19 @@ _STREAMS: Final[dict[str, Any]] = {
 def check_parameter(where: str, function: Any) -> None:
     """Refuse a function that cannot be called with a stream."""
     try:
-        signature(function).bind(None)
+        inspect.signature(function).bind(None)
     except TypeError as error:
-        raise TypeError(
-            f"{where}: the function must have one parameter, the stream ({error})"
-        ) from None
+        what = "the function must have one parameter, the stream"
+        raise TypeError(f"{where}: {what} ({error})") from None
 
 
 def yields(where: str, function: Any) -> bool:
     """Tell whether an async function is a generator."""
-    called: Any = function
-    if not isroutine(function) and not isinstance(function, partial):
-        called = type(function).__call__
-    called = unwrap(called)
-    if not isasyncgenfunction(called) and not iscoroutinefunction(called):
+    is_function = inspect.isroutine(function) or isinstance(function, partial)
+    called: Any = inspect.unwrap(function if is_function else function.__class__.__call__)
+    if not inspect.isasyncgenfunction(called) and not inspect.iscoroutinefunction(called):
         raise TypeError(f"{where}: the function must be `async def`, got {quoted(function)}")
-    return isasyncgenfunction(called)
+    return inspect.isasyncgenfunction(called)
 
 
 def types_of(function: Any) -> list[Any]:
@@ -80,9 +68,9 @@ def types_of(function: Any) -> list[Any]:
 def needs_order(function: Any) -> str | None:
     """Return what the code of a function does for which events must come in order, if it shows."""
     try:
-        definition = ast.parse(dedent(getsource(function)))
-        known = getclosurevars(function)
-        stream = next(iter(signature(function).parameters))
+        definition = ast.parse(dedent(inspect.getsource(function)))
+        known = inspect.getclosurevars(function)
+        stream = next(iter(inspect.signature(function).parameters))
     except (OSError, SyntaxError, TypeError, ValueError):
         return None
     for node in ast.walk(definition):
@@ -113,7 +101,7 @@ class Instance:
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         """Join the agent's consumer group."""
         self.agent = agent
-        self._first = Intake(agent.topic, agent.group, concurrency=agent.concurrency, is_kept=True)
+        self._first = Intake(agent.topic, agent.group, agent.concurrency, kept=True)
 
     @property
     def handled(self) -> int:
@@ -128,13 +116,9 @@ class Instance:
         try:
             await Attempts(agent.name, self._read, self._call).run()
             if not first.is_over:
-                first.system.log.warning(
-                    (
-                        "the function of the agent %s has returned, so the agent handles no more "
-                        "events in this process"
-                    ),
-                    agent.name,
-                )
+                so = "so the agent handles no more events in this process"
+                log = first.system.log
+                log.warning("the function of the agent %s has returned, %s", agent.name, so)
         except Exception as error:
             why = f"its function failed: {quoted(error)}"
             raise
@@ -147,9 +131,8 @@ class Instance:
 
     async def _call(self) -> None:
         """Call the function once."""
-        agent = self.agent
-        made = agent.function(StreamT(agent.topic, self._first))
-        if isawaitable(made):
+        made = self.agent.function(StreamT(self.agent.topic, self._first))
+        if inspect.isawaitable(made):
             await made
             return
         async with aclosing(made):
@@ -168,7 +151,7 @@ class Instance:
         intake.check()
         for sink in self.agent.sinks:
             made = sink(intake, event, value)
-            if isawaitable(made):
+            if inspect.isawaitable(made):
                 await made
         if event:
             await intake.asks.reply(event, value)

@@ -1,11 +1,38 @@
-"""`Intake`: receives the events of topics for one loop, and tracks which are handled."""
+"""`Intake`: receives the events of topics for one loop, and tracks which are handled.
+
+An intake is a member of a consumer group in each of its topics. It numbers the events from 1 as it
+takes them from their batches. Two counters say where it is: `handled <= taken`. The events between
+them are with the agent's function: one in a plain loop, several after a step such as a window.
+
+What holds at all times:
+
+- Events are acknowledged in order, and only up to `handled`. So after a crash, or when a lease
+  ends, every other event comes again: delivery is at least once.
+- What comes of an event is kept under its number. Its changes of tables count when it is handled.
+  Their changelog entries, and what it publishes, go to the broker in the same call as its
+  acknowledgement: both, or neither. After a failure, all of this is forgotten.
+- An ask gets one reply: a value, an error, or the reason why there is none (`Asks`). A reply is
+  sent at once, not with the acknowledgement, so an event that comes again may be replied to again.
+- After a failure `taken` goes back to `handled`, and the function is called anew (`Attempts`).
+  Events whose senders all got the error do not come again.
+- The broker may have given the rest of a batch to another member. Then the batch is dropped here.
+
+What was rejected:
+
+- An acknowledgement for each event: with a server it costs a call each. They are sent at the end of
+  a batch, when the loop waits, or with the first event that is handled after `_QUICK` seconds.
+- Publishing at once what an event yields: an event that comes again would publish it twice.
+- Building on the runtime's `Membership`, which also counts the messages of batches. It reads one
+  topic, never goes back, and acknowledges at once and without outputs. Nearly each of its methods
+  would need a hook that only this class uses.
+"""
 
 from __future__ import annotations
 
 from asyncio import CancelledError, current_task, sleep
 from collections import deque
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import uuid4
 
@@ -37,24 +64,8 @@ class Asks:
     def __init__(self, topic: AppTopic[Any]) -> None:
         """Begin without asks; the *topic* knows how replies travel."""
         self._topic = topic
-        self.waiting: Final[deque[tuple[int, Envelope]]] = deque()  # each with its number
+        self.waiting: Final[dict[int, Envelope]] = {}
         self.hint: str = ""  # what to do against asks without replies, once something was yielded
-
-    def add(self, number: int, ask: Envelope) -> None:
-        """Let an ask wait for its reply."""
-        self.waiting.append((number, ask))
-
-    def find(self, number: int) -> Envelope | None:
-        """Return the ask of an event, or None if it does not wait."""
-        return next((ask for event, ask in self.waiting if event == number), None)
-
-    def take(self, number: int) -> Envelope | None:
-        """Return the ask of an event, which waits no longer; None if it does not wait."""
-        for each in self.waiting:
-            if each[0] == number:
-                self.waiting.remove(each)
-                return each[1]
-        return None
 
     async def reply(self, number: int, value: Any) -> None:
         """Reply to the ask of an event, if it waits.
@@ -62,7 +73,7 @@ class Asks:
         Raises:
             Unencodable: If the value cannot travel. The ask still waits, and gets this error.
         """
-        ask = self.take(number)
+        ask = self.waiting.pop(number, None)
         if ask is None:
             return
         try:
@@ -70,31 +81,28 @@ class Asks:
             if waits is not None:
                 await waits
         except Unencodable:
-            self.add(number, ask)
+            self.waiting[number] = ask
             raise
 
     def drop(self, number: int, reason: str) -> None:
         """Tell the sender of an event why there is no reply, if there is none."""
-        ask = self.take(number)
+        ask = self.waiting.pop(number, None)
         if ask is not None:
             self._send(ask, Envelope(None, dropped=reason))
 
     def fail(self, error: Exception) -> None:
         """Send an error to all waiting senders."""
-        while self.waiting:
-            self._send(self.waiting.popleft()[1], Envelope(None, error=error))
+        for number in list(self.waiting):
+            self._send(self.waiting.pop(number), Envelope(None, error=error))
 
     def _send(self, ask: Envelope, reply: Envelope) -> Task[None] | None:
         reply = replace(reply, correlation_id=ask.correlation_id)
-        return self._topic.app.connected().replies.send(
-            ask.reply_to, reply, self._topic.parts[0].codec
-        )
+        topic = self._topic
+        return topic.app.connected().replies.send(ask.reply_to, reply, topic.parts[0].codec)
 
 
 TRIES: Final = 5
 """How often a function may fail for one event, which is then a dead letter."""
-
-_LONGEST_PAUSE: Final = 10.0
 
 
 @contextmanager
@@ -109,48 +117,42 @@ def own_cancellation() -> Generator[None]:
         raise RuntimeError("a task or future that the function awaited was cancelled") from error
 
 
-@final
+@dataclass(eq=False, repr=False)
 class Attempts:
     """Calls a function that handles the events of an intake."""
 
-    def __init__(
-        self, name: str, intake: Callable[[], Intake], function: Callable[[], Awaitable[None]]
-    ) -> None:
-        self._name = name
-        self._intake = intake
-        self._function = function
-        self._failed_at = -1  # how many events were handled before the last failure
-        self._failures = 0  # since then
+    name: str
+    intake: Callable[[], Intake]  # a function, because `group_by` makes the agent read another
+    function: Callable[[], Awaitable[None]]
+    _failed_at: int = -1  # how many events were handled before the last failure
+    _failures: int = 0  # since then
 
     async def run(self) -> None:
         """Call the function until it returns, or has failed 5 times without an event."""
         while True:
             try:
                 with own_cancellation():
-                    await self._function()
-                self._intake().finish()
+                    await self.function()
+                self.intake().finish()
+                return
             except Exception as error:
                 await self._failed(error)
-            else:
-                return
 
     async def _failed(self, error: Exception) -> None:
         """Tell those who asked; let the other events come again, or give them up."""
-        intake, name = self._intake(), self._name
+        intake, name = self.intake(), self.name
         events = intake.unhandled()
-        if intake.fail(error) and events:
+        if intake.fail(error) and events:  # their senders decide whether to ask again
             intake.acknowledge(intake.taken)
             return
         if self._failed_at != intake.handled:
             self._failed_at, self._failures = intake.handled, intake.tries()
         self._failures += 1
         what = f"handling {events[0][0]}" if events else "its function"
-        text = "%s: %s failed, attempt %d of %d: %s"
-        intake.system.log.warning(
-            text, name, what, self._failures, TRIES, quoted(error), exc_info=error
-        )
+        text, log = "%s: %s failed, attempt %d of %d: %s", intake.system.log
+        log.warning(text, name, what, self._failures, TRIES, quoted(error), exc_info=error)
         if self._failures < TRIES:
-            await sleep(min(0.1 * 2 ** (self._failures - 1), _LONGEST_PAUSE))
+            await sleep(0.1 * 2 ** (self._failures - 1))
             intake.go_back()
             return
         if not events:
@@ -183,16 +185,11 @@ class Intake:
 
     Args:
         group: Name of the group; None for one of its own, which ends with it.
-        is_kept: Whether it outlives the loops over it, because their code may fail and go on.
+        kept: Whether it outlives the loops over it, because their code may fail and go on.
     """
 
     def __init__(
-        self,
-        topic: AppTopic[Any],
-        group: str | None,
-        *,
-        concurrency: int = 1,
-        is_kept: bool = False,
+        self, topic: AppTopic[Any], group: str | None, concurrency: int = 1, *, kept: bool = False
     ) -> None:
         """Join the group."""
         self.topic: Final = topic
@@ -206,7 +203,7 @@ class Intake:
         self.asks: Final = Asks(topic)
         self.next: Intake | None = None  # which takes what is sent on from here
         self.previous: Intake | None = None  # which sends events on to this one
-        self.is_kept: bool = is_kept
+        self.is_kept: bool = kept
         self._ends = group is None
         self._has_tables = bool(topic.app.tables)
         # What events that are not handled change in tables, and what is to be published when events
@@ -221,9 +218,8 @@ class Intake:
         self._waiter: Future[Iterator[Any] | None] | None = None
         self._lease = lease = topic.app.lease
         self._subscriptions = [Subscription(e, self.group, lease=lease) for e in topic.parts]
-        topics = self.system.topics
-        topics.loops[self] = None
-        self._members = [topics.join(each, self._wake) for each in self._subscriptions]
+        self.system.topics.loops[self] = None
+        self._members = [self.system.topics.join(each, self._wake) for each in self._subscriptions]
 
     # ------------------------------------------------------------ taking events
 
@@ -234,10 +230,8 @@ class Intake:
         if self._is_ending:
             return None
         if self._waiter is not None and not self._waiter.done():
-            raise RuntimeError(
-                f"a stream of {self.topic.name!r} must have only one consumer, but another task "
-                "already waits for its events"
-            )
+            what = f"a stream of {self.topic.name!r} must have only one consumer"
+            raise RuntimeError(f"{what}, but another task already waits for its events")
         self._waiter = self.system.loop.create_future()
         return self._waiter
 
@@ -302,17 +296,16 @@ class Intake:
     def _opened(self, message: Any) -> tuple[Any, ...]:
         """Decode a message and take it out of its envelope; return nothing for a dead letter."""
         batch, number, _ = self.last()
-        topics, name = self.system.topics, batch.id_of(number)
+        name = batch.id_of(number)
         if type(message) is Encoded:
-            found = topics.decoded(self._subscriptions[0], batch, number)
+            found = self.system.topics.decoded(self._subscriptions[0], batch, number)
             if not found or type(found[0]) is not Envelope:
                 return found
             message = found[0]
         if message.reply_to:
-            self.asks.add(self.taken, message)
+            self.asks.waiting[self.taken] = message
         if message.error is not None or message.dropped:
-            why = message.dropped or quoted(message.error)
-            reason = f"an agent sent no reply: {why}"
+            reason = f"an agent sent no reply: {message.dropped or quoted(message.error)}"
             self.system.dead_letter(message.value, name, reason, FAILED)
             return ()
         value = message.value
@@ -327,13 +320,11 @@ class Intake:
 
     def _is_given_up(self, message: Any) -> bool:
         """Make a dead letter of the first event of a batch if too many members have left it."""
-        reading: Any = self._reading
-        topics, batch = self.system.topics, reading.batch
-        if not topics.is_given_up(self._subscriptions[0], batch, message):
+        batch = self.last()[0]
+        if not self.system.topics.is_given_up(self._subscriptions[0], batch, message):
             return False
-        self.asks.drop(
-            self.taken, f"{batch.tries} workers received the event, and none of them handled it"
-        )
+        reason = f"{batch.tries} workers received the event, and none of them handled it"
+        self.asks.drop(self.taken, reason)
         self.skip()
         # The next event may take longer than the lease, and this one come again.
         self.acknowledge(self.handled, at_once=True)
@@ -413,7 +404,7 @@ class Intake:
             self.acknowledge(self.taken)
 
     def fail(self, error: Exception) -> bool:
-        """Send an error to all waiting senders."""
+        """Forget and fail the events that are not handled; return whether all were asks."""
         while self._changes:
             self._changes.popleft()[1].forget()
         self._outputs = [each for each in self._outputs if each[0] <= self.handled]

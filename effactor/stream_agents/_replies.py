@@ -22,14 +22,13 @@ from uuid import uuid4
 from effactor._quoting import error_text, quoted
 from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
-from effactor.topics._topic import Topic
+from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
     from collections.abc import Awaitable, Callable, Mapping
 
-    from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -72,19 +71,14 @@ def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
 
 
 def _envelope(plain: dict[str, Any]) -> Envelope:
-    error = plain.get("error")
     # null is the same as nothing, for systems that write it.
     texts = [plain.get(name) or "" for name in ("correlation_id", "reply_to", "dropped")]
     if not all(isinstance(text, str) for text in (plain["type"], *texts)):
         raise TypeError("type, correlation_id, reply_to and dropped must be strings")
     correlation_id, reply_to, dropped = texts
-    return Envelope(
-        Encoded(plain["type"], json.dumps(plain["value"]).encode()),
-        correlation_id,
-        reply_to,
-        None if error is None else RuntimeError(error),
-        dropped,
-    )
+    value = Encoded(plain["type"], json.dumps(plain["value"]).encode())
+    failure = None if plain.get("error") is None else RuntimeError(plain["error"])
+    return Envelope(value, correlation_id, reply_to, failure, dropped)
 
 
 _CODEC: Final = enveloping(Codec())
@@ -111,7 +105,6 @@ class Replies:
         value: Any,
         send: Callable[[Envelope], Awaitable[None] | None],
         timeout: float,
-        *,
         reply_to: str | None,
         correlation_id: str | None,
     ) -> Envelope:
@@ -132,10 +125,8 @@ class Replies:
         """
         name, number = reply_to or self._own, correlation_id or uuid4().hex
         if number in self._waiting:
-            raise ValueError(
-                "ask: correlation_id must be unique, but another ask already waits with "
-                f"{quoted(number)}"
-            )
+            what = f"another ask already waits with {quoted(number)}"
+            raise ValueError(f"ask: correlation_id must be unique, but {what}")
         loop: Any = self._system.loop
         future: Future[Envelope] = loop.create_future()
         # Before it is sent: the reply may be faster than we are.
@@ -170,7 +161,7 @@ class Replies:
         """
         try:
             topic: Topic[Any] = Topic(name, Envelope, None, self._partitions.get(name, 1), codec)
-            waits = self._system.topics.broker.publish(topic, reply, None, None)
+            waits = self._broker.publish(topic, reply, None, None)
         except Exception as error:
             self._lose(name, reply, error)
             return None
@@ -216,8 +207,7 @@ class Replies:
         return name in self._listened
 
     def receive(self, name: str, message: Any, key: Key | None, sender: Any) -> None:
-        """Send a reply to the sender."""
-        del key, sender
+        """Give a reply to the ask that waits for it."""
         if name not in self._listened:
             return
         try:

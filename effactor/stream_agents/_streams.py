@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
-from effactor.programs._program import Pure
+from effactor.programs._program import Program, Pure
 from effactor.stream_agents._intake import Attempts, Intake
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
@@ -19,7 +19,6 @@ from effactor.streams._windows import part_of
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
-    from effactor.programs._program import Program
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._topic import Key
 
@@ -80,10 +79,9 @@ class StreamT(Stream[V_co]):
     def __init__(
         self, topic: AppTopic[Any], taken_from: Intake | str | None, steps: tuple[Step, ...] = ()
     ) -> None:
-        """Keep all.
+        """Describe the stream; nothing is taken before a loop begins.
 
         Args:
-            topic: The topics.
             taken_from: What all loops take the events from; or the consumer group of which each
                 loop is a member, None for one of its own.
             steps: What is done with the events on their way, in order.
@@ -210,16 +208,11 @@ class StreamT(Stream[V_co]):
         function = part_of("group_by", "key", key)
         called = name or (key if isinstance(key, str) else getattr(key, "__name__", "<lambda>"))
         if called == "<lambda>":
-            raise ValueError(
-                "group_by: the topic needs a name, and a lambda has none; write group_by(..., "
-                "name=...)"
-            )
+            hint = "write group_by(..., name=...)"
+            raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
         intake = self._open()
-        target = self.topic.app.topic(
-            f"{intake.group}.by-{called}",
-            value_type=self.topic.codec,
-            partitions=self.topic.parts[0].partitions,
-        )
+        app, codec, partitions = self.topic.app, self.topic.codec, self.topic.parts[0].partitions
+        target = app.topic(f"{intake.group}.by-{called}", value_type=codec, partitions=partitions)
         return self._through("group_by", intake, target, function)
 
     def through(self, topic: AppTopic[V_co]) -> StreamT[V_co]:
@@ -240,16 +233,14 @@ class StreamT(Stream[V_co]):
             )
         following = intake.next
         if following is None:
-            following = Intake(topic, intake.group, is_kept=intake.is_kept)
+            following = Intake(topic, intake.group, kept=intake.is_kept)
             intake.next, following.previous, intake.is_kept = following, intake, True
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
             send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
             self.topic.app.connected().run(name, send.run)
         elif following.topic.name != topic.name:
-            raise RuntimeError(
-                f"{where}: the events already go to {following.topic.name}; use the stream of that "
-                "topic"
-            )
+            hint = "use the stream of that topic"
+            raise RuntimeError(f"{where}: the events already go to {following.topic.name}; {hint}")
         return StreamT(topic, following)
 
 
@@ -259,7 +250,7 @@ async def _send_on(
     """Send events to another topic, with those who asked as their senders."""
     async for value in stream:
         own, event = intake.last()[2] if key is None else key(value), intake.taken
-        ask = intake.asks.find(event)
+        ask = intake.asks.waiting.get(event)
         message = value if ask is None else replace(ask, value=value)
         intake.publish(topic.parts[0], message, own, event=event)
-        intake.asks.take(event)  # the receiver of the new event replies
+        intake.asks.waiting.pop(event, None)  # the receiver of the new event replies

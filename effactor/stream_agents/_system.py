@@ -47,18 +47,14 @@ class AppSystem:
         for agent in self._app.agents.values():
             self.instances += [Instance(agent) for _ in range(agent.concurrency)]
         for instance in self.instances:
-            self._run(instance.agent.name, instance.run, self._agents)
+            self.run(instance.agent.name, instance.run, agent=True)
         for name, function in tasks:
             self.run(name, function)
 
-    def run(self, name: str, function: Callable[[], Awaitable[Any]]) -> None:
-        """Let something run beside the agents, until the app stops."""
-        self._run(name, function, self._others)
-
-    def _run(
-        self, name: str, function: Callable[[], Awaitable[Any]], among: set[asyncio.Task[None]]
-    ) -> None:
-        task = asyncio.create_task(self.reported(name, function), name=name)
+    def run(self, name: str, call: Callable[[], Awaitable[Any]], *, agent: bool = False) -> None:
+        """Let something run until the app stops. Only an *agent* may finish its work then."""
+        among = self._agents if agent else self._others
+        task = asyncio.create_task(self.reported(name, call), name=name)
         among.add(task)
         task.add_done_callback(among.discard)
 

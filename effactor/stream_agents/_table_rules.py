@@ -35,12 +35,7 @@ class Origin(NamedTuple):
 
 
 def origin_of(name: str, group: str) -> Origin:
-    """Return the origin of an event.
-
-    Args:
-        name: Its id, such as `orders/3/1207`; "" if it comes from no topic.
-        group: The consumer group, to which it comes again if it is not acknowledged; or "".
-    """
+    """Return the origin of an event, from the *name* and *group* that `Changes` takes."""
     if not name:
         return Origin()
     topic, partition, offset = name.split("/")
@@ -150,8 +145,7 @@ class Contents(Generic[V]):
 
     def changed(self, key: Key, value: V, origin: Origin, clock: datetime | None) -> Entry[V]:
         """Return what the changelog is to say when an event has changed a key."""
-        old = self.entries.get(key)
-        seen = {} if old is None else dict(old.seen)
+        seen = dict(self.entries[key].seen) if key in self.entries else {}
         if origin.offset is not None:
             seen[origin.source] = origin.offset
         return Entry(value, origin.partition, seen, clock)

@@ -6,7 +6,7 @@ delivered again, it changes nothing.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, MutableMapping
+from collections.abc import Callable, Collection, Iterator, MutableMapping
 from datetime import datetime
 from functools import partial
 from inspect import isclass
@@ -20,12 +20,9 @@ from effactor.programs._structure import a_function
 from effactor.stream_agents._changes import NONE, Store, can_change, copied
 from effactor.stream_agents._table_rules import Entry
 from effactor.streams._windows import Windows
-from effactor.topics._topic import topic
+from effactor.topics._topic import Key, topic
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System
 
 V = TypeVar("V")
@@ -74,9 +71,7 @@ class Table(MutableMapping["Key", V]):
     def get(self, key: Key, default: V | W) -> V | W: ...
     @override
     def get(self, key: Key, default: Any = None) -> Any:
-        if key not in self:
-            return default
-        return self[key]
+        return self[key] if key in self else default  # noqa: SIM401 - this is `get`
 
     @overload
     def pop(self, key: Key) -> V: ...
@@ -243,9 +238,8 @@ class Tables:
         """
         where = f"table {name!r}"
         if self._detach:
-            raise RuntimeError(
-                f"{where}: tables are read when the app starts; define it before that"
-            )
+            hint = "define it before that"
+            raise RuntimeError(f"{where}: tables are read when the app starts; {hint}")
         check_type(where, "windows", windows, Windows | None, "windows", "; write tumbling(60)")
         if default is not None or windows is not None:
             a_function(where, "default", default, "the value of a key that has none")
@@ -285,7 +279,6 @@ class Tables:
 
     def receive(self, name: str, message: Any, key: Key | None, sender: Any) -> None:
         """Take an entry of a changelog."""
-        del sender
         store = self._stores.get(name)
         if store is not None and key is not None:
             store.receive(key, message)

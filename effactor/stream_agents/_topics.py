@@ -16,14 +16,13 @@ from effactor._type_hints import named
 from effactor.stream_agents._replies import Envelope, enveloping
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import topic
+from effactor.topics._topic import Key, Topic, topic
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterable, Iterator
 
     from effactor.stream_agents._app import App
     from effactor.stream_agents._intake import Intake
-    from effactor.topics._topic import Key, Topic
 
 V = TypeVar("V")
 
@@ -94,8 +93,7 @@ class AppTopic(Generic[V]):
             raise ValueError(f"{where}: {what}, got {value_type!r}")
         is_codec = isinstance(value_type, Codec)
         kind: Any = object if is_codec else value_type
-        if isinstance(value_type, str):
-            kind = _SERIALIZERS[value_type]
+        kind = _SERIALIZERS[kind] if isinstance(kind, str) else kind
         self.app: Final = app
         self.topics: Final = names
         self.codec: Codec = value_type if is_codec else Codec() if kind is object else Codec(kind)
@@ -165,9 +163,8 @@ class AppTopic(Generic[V]):
     def _key_for(self, key: Key | None, partition: int) -> Key | None:
         main = self.parts[0]
         if partition not in range(main.partitions):
-            raise ValueError(
-                f"topic {self.name!r} has partitions 0 to {main.partitions - 1}, got {partition!r}"
-            )
+            last = main.partitions - 1
+            raise ValueError(f"topic {self.name!r} has partitions 0 to {last}, got {partition!r}")
         if key is None:
             keys: Iterator[Key] = map(self._key_type or int, count())
             return next(each for each in keys if main.partition_of(each) == partition)

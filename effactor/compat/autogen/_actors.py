@@ -25,7 +25,7 @@ from effactor.compat.autogen._contexts import (
     MessageHandlerContext,
 )
 from effactor.compat.autogen._messages import Turns
-from effactor.compat.autogen._observer import EVENT_LOGGER_NAME, AgentConstructionExceptionEvent
+from effactor.compat.autogen._observer import EVENTS, AgentConstructionExceptionEvent
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
@@ -94,9 +94,6 @@ class OverlappingHost(AgentHost, reentrant=True):
         """Close the agent if only this actor ends. If the engine stops, the agent stays."""
         if not system_of(self.context.system).closing:
             await self._agents.forget(self._id)
-
-
-_EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
 
 
 class Agents:
@@ -168,10 +165,8 @@ class Agents:
                     made = await self._unfinished[agent_id]
                 agent = self.built[agent_id] = self._checked(agent_id, made)
             except BaseException as error:
-                if _EVENTS.isEnabledFor(logging.INFO):
-                    _EVENTS.info(
-                        AgentConstructionExceptionEvent(agent_id=agent_id, exception=error)
-                    )
+                if EVENTS.isEnabledFor(logging.INFO):
+                    EVENTS.info(AgentConstructionExceptionEvent(agent_id=agent_id, exception=error))
                 raise
             finally:
                 del self._unfinished[agent_id]

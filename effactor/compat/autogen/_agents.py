@@ -5,19 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from dis import opmap
 from inspect import iscoroutinefunction, unwrap
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    ClassVar,
-    Final,
-    Protocol,
-    Self,
-    final,
-    overload,
-    runtime_checkable,
-)
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, final, overload
 
-from typing_extensions import override
+from typing_extensions import TypeVar, override, runtime_checkable
 
 from effactor._quoting import quoted
 from effactor.actors._handler import annotated_types, message_parameter
@@ -26,19 +16,11 @@ from effactor.compat.autogen._ids import TopicPrefixSubscription, TopicSubscript
 from effactor.errors import Unhandled
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Coroutine, Mapping
 
     from effactor.compat.autogen._contexts import CancellationToken, MessageContext
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId, AgentMetadata, AgentType, MessageChannel
-
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from typing_extensions import TypeVar
-
-    from effactor.compat.autogen._contexts import MessageContext
 
     Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
     F = TypeVar("F", bound=Method)

@@ -1,4 +1,4 @@
-"""What handlers, builders of agents and middlewares are given."""
+"""What handlers, builders of agents and middlewares are given: contexts, tokens and deliveries."""
 
 from __future__ import annotations
 

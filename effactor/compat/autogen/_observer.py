@@ -167,7 +167,7 @@ class Tracing:
         )
 
 
-_EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
+EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
 _NO_SPAN: Final = nullcontext()
 
 
@@ -183,7 +183,7 @@ class Observer:
     @property
     def is_wanted(self) -> bool:
         """Whether somebody listens."""
-        return self._tracing is not None or _EVENTS.isEnabledFor(logging.INFO)
+        return self._tracing is not None or EVENTS.isEnabledFor(logging.INFO)
 
     def register(self, serializers: Iterable[MessageSerializer[Any]]) -> None:
         """Use serializers for the log."""
@@ -247,7 +247,7 @@ class Observer:
         kind: MessageKind,
         stage: DeliveryStage,
     ) -> None:
-        if _EVENTS.isEnabledFor(logging.INFO):
+        if EVENTS.isEnabledFor(logging.INFO):
             event = MessageEvent(
                 payload=payload_of(message, self._serializers),
                 sender=sender,
@@ -255,7 +255,7 @@ class Observer:
                 kind=kind,
                 delivery_stage=stage,
             )
-            _EVENTS.info(event)
+            EVENTS.info(event)
 
     def _mark(self, delivery: Delivery) -> None:
         delivery.is_observed = True
@@ -277,12 +277,12 @@ class Observer:
 
     def keeps(self, agent: AgentId, delivery: Delivery, error: BaseException) -> bool:
         """Learn what a handler raised; return whether it is kept for `raise_errors`."""
-        if _EVENTS.isEnabledFor(logging.INFO):
+        if EVENTS.isEnabledFor(logging.INFO):
             payload = payload_of(delivery.message, self._serializers)
             event = MessageHandlerExceptionEvent(
                 payload=payload, handling_agent=agent, exception=error
             )
-            _EVENTS.info(event)
+            EVENTS.info(event)
         if delivery.context.is_rpc or self._ignores_errors or not isinstance(error, Exception):
             return False
         self._errors.append(error)

@@ -4,23 +4,19 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import Any, Protocol, runtime_checkable
 from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor._arguments import seconds
-from effactor._quoting import quoted
+from effactor._arguments import check_type, seconds
 from effactor.actors._message import Message, Priority
 from effactor.programs._environment import free_call
 from effactor.programs._parallel import traverse
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,19 +106,15 @@ class AgentMessage(Message[AgentResponse, AgentError]):
 
     def __post_init__(self) -> None:
         """Complete the correlation id, and refuse a bare number as priority."""
-        if not isinstance(self.priority, Priority):  # pyright: ignore[reportUnnecessaryIsInstance]
-            given = quoted(self.priority)
-            raise TypeError(
-                f"AgentMessage: priority must be a Priority such as Priority(1), got {given}"
-            )
+        expected = "a Priority such as Priority(1)"
+        check_type("AgentMessage", "priority", self.priority, Priority, expected)
         object.__setattr__(self, "correlation_id", self.correlation_id or self.id)
 
 
 def check(where: str, message: object, timeout: object = None) -> None:
     """Refuse what is no `AgentMessage` or no time limit; *where* is the function that got them."""
     seconds(where, "timeout", timeout)
-    if not isinstance(message, AgentMessage):
-        raise TypeError(f"{where}: message must be an AgentMessage, got {quoted(message)}")
+    check_type(where, "message", message, AgentMessage, "an AgentMessage")
 
 
 @runtime_checkable
@@ -197,9 +189,8 @@ async def respond(
     except TimeoutError:
         if not limit.expired():
             raise  # the handler's own
-        result = AgentResponse.error(
-            "TIMEOUT", f"{message.action!r} did not end within {timeout} s"
-        )
+        text = f"{message.action!r} did not end within {timeout} s"
+        result = AgentResponse.error("TIMEOUT", text)
     response = result if isinstance(result, AgentResponse) else AgentResponse.ok(result)
     return replace(response, correlation_id=message.correlation_id)
 
