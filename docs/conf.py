@@ -96,7 +96,7 @@ _private = [
 _aliases = [
     *("World", "SimulatedWorld", "TimeMode", "Kind", "Mode", "Unknown", "Outcome", "Partition"),
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
-    *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Member", "Runnable"),
+    *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]

@@ -87,7 +87,7 @@ class StreamAgent(Generic[V, R]):
 
     def _sink(self, sink: Any) -> Callable[[Intake, int, Any], Any]:
         """Return the function that gives a sink what the agent yields for an event."""
-        to: Any = sink
+        to: Any = sink  # which `isinstance` does not narrow to unknown types
         if isinstance(sink, StreamAgent):
             return lambda intake, event, value: to.reached(value).give(intake, event, value)
         if isinstance(sink, AppTopic):
@@ -213,7 +213,7 @@ class StreamAgent(Generic[V, R]):
         Raises:
             ActorStopped: If no worker runs the agent; *value* is what it is to get.
         """
-        if not self.running and self._runs_nowhere():
+        if not self.running and self._runs_nowhere():  # the first is quick, for each event
             raise ActorStopped(self.name, value, _IN_NO_WORKER)
         return self.topic
 
@@ -257,8 +257,8 @@ class StreamAgent(Generic[V, R]):
     def map(self, values: Many[V]) -> AsyncIterator[R]:
         """Ask for each value, and yield the replies in the order of their arrival.
 
-        Write `async for reply in agent.map(values)`. The number of values is unlimited; at most 100
-        asks wait at the same time.
+        Write `async for reply in agent.map(values)`, with an iterable or an async iterable. The
+        number of values is unlimited; at most 100 asks wait at the same time.
         """
         return aiter(self.topic.app.connected().system.public.items(self.free_map(values)))
 

@@ -258,7 +258,7 @@ class Store:
             Output(prepare(self.changelog, entry, key), partial(contents.settle, key, entry))
             for key, entry in entries.items()
         ]
-        for key, entry in entries.items():
+        for key, entry in entries.items():  # only now: `prepare` refuses what cannot travel
             contents.send(key, entry)
         changes.outputs += outputs
 

@@ -43,8 +43,10 @@ def check_parameter(where: str, function: Any) -> None:
 
 def yields(where: str, function: Any) -> bool:
     """Tell whether an async function is a generator."""
-    is_function = inspect.isroutine(function) or isinstance(function, partial)
-    called: Any = inspect.unwrap(function if is_function else function.__class__.__call__)
+    called: Any = function
+    if not inspect.isroutine(function) and not isinstance(function, partial):
+        called = type(function).__call__
+    called = inspect.unwrap(called)
     if not inspect.isasyncgenfunction(called) and not inspect.iscoroutinefunction(called):
         raise TypeError(f"{where}: the function must be `async def`, got {quoted(function)}")
     return inspect.isasyncgenfunction(called)

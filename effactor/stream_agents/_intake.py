@@ -133,7 +133,8 @@ class Attempts:
             try:
                 with own_cancellation():
                     await self.function()
-                self.intake().finish()
+                intake = self.intake()
+                intake.acknowledge(intake.taken, at_once=True)
                 return
             except Exception as error:
                 await self._failed(error)
@@ -347,11 +348,9 @@ class Intake:
         now = self._clock()
         if handled > self.handled:
             if now > self._since + self._lease:
-                text = (
-                    "%s: an event took %.0f s, but other workers receive it again after %g s; "
-                    "increase App(lease=...)"
-                )
-                self.system.log.warning(text, self.group, now - self._since, self._lease)
+                text = "%s: an event took %.0f s, but other workers receive it again after %g s; %s"
+                advice = "increase App(lease=...)"
+                self.system.log.warning(text, self.group, now - self._since, self._lease, advice)
             self.handled, self._since = handled, now
         # While somebody waits for the next event, nothing else would send it.
         if at_once or self._waiter is not None or now >= self._due:
@@ -430,10 +429,6 @@ class Intake:
         """Return how many members have had the first event before that is not handled."""
         first = self._open[0] if self._open else None
         return first.batch.tries if first and first.start == self.handled else 0
-
-    def finish(self) -> None:
-        """Learn that all events that were taken have been handled."""
-        self.acknowledge(self.taken, at_once=True)
 
     # ------------------------------------------------------------ the end
 

@@ -269,9 +269,8 @@ class Tables:
 
     def close(self) -> None:
         """Follow the changelogs no longer. The tables keep what they have."""
-        for detach in self._detach:
-            detach()
-        self._detach = []
+        while self._detach:
+            self._detach.pop(0)()
 
     def wants(self, name: str) -> bool:
         """Tell whether a topic is the changelog of a table."""
