@@ -1,7 +1,7 @@
 """The inbox of a process at the server, and how long others take the process for alive.
 
-This is a lease (Gray and Cheriton, 1989). It is counted from the time when the request to renew it
-was sent, so it never ends later here than at the server.
+`Presence` is a lease (Gray and Cheriton, 1989). It is counted from the time when the request to
+renew it was sent, so it never ends later here than at the server.
 """
 
 from __future__ import annotations

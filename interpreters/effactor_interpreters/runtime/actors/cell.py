@@ -1,9 +1,30 @@
 """`Cell`: one actor's instance, mailbox and state. It is also the asyncio task of its handlers.
 
 asyncio accepts an object that is no `Task` as the current task. So the cell steps its handlers'
-coroutines itself, and there is no task per actor or per message. An ask of an idle actor runs on
-the sender's stack; everything else goes through the system's run queue. `kernel/states.py` draws
-the state machine.
+coroutines itself, in a pooled driver, and there is no task per actor or per message. An ask of an
+idle actor runs on the sender's stack; everything else goes through the system's run queue.
+`scheduling/states.py` draws the state machine.
+
+Invariants:
+
+* A cell runs one handler at a time. Handlers that overlap have a cell each: see `router.py`.
+* An ask runs on the sender's stack only if no message waits, so it overtakes none. For a plain
+  cell, the state `IDLE` says this.
+* A coroutine handler has its cell as the current task, and the cell's context variables, from its
+  first step to its last. Each swap of the current task is undone in a `finally`; the swap is
+  written out in several places, because a call would cost more than the swap itself.
+* Each turn ends with `after_turn`, unless the mailbox is None and there is nothing to look at.
+* What few actors need is in `ColdState`, which is made at its first use.
+
+Rejected:
+
+* A task and a queue for each actor. An ask then takes two turns of the event loop: in the
+  prototype, it was 12 to 26 times slower, and an idle actor took 27 times the memory.
+* Awaiting the handler in the sender's task. The sender's timeout would cancel the handler in the
+  middle, and the two would share their context variables.
+* Starting the handler in the sender's task, and moving it to a new task when it waits. An
+  `asyncio.timeout` or a `TaskGroup` that it has entered by then would cancel the sender.
+* Eager tasks. Python 3.11 has them only in pure Python, where an ask took 5 times as long.
 """
 
 from __future__ import annotations

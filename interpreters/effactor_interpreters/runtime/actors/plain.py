@@ -33,10 +33,10 @@ if TYPE_CHECKING:
 @final
 @known_as("ActorRef")
 class PlainCell(Cell):
-    """An actor without settings: its messages need no envelope.
+    """An actor without settings: its messages need no envelope."""
 
-    A shortcut of `Cell`. An ask of an idle actor runs on the sender's stack.
-    """
+    # Shortcut of `Cell.ask` and `Cell.tell`, which put each message into an envelope. With
+    # envelopes, messages take 5 to 12 times as long.
 
     __slots__ = ()
 
@@ -62,8 +62,8 @@ class PlainCell(Cell):
             limit = None if timeout is None else system.time() + timeout
             reply = enter(self, message, None, limit)
         elif self.state == IDLE and (budget or system.renew()):
-            # The same as in `enter`, repeated here for the most frequent cases: one
-            # call less is a fifth of their cost.
+            # Shortcut of `enter` and `begin`, for the most frequent cases. Without it an ask of an
+            # `async def` handler takes 1.3 times as long; for a `def` one the gain is within noise.
             kind = type(message)
             handler = self.plain.get(kind)
             if handler is not None:
@@ -144,7 +144,7 @@ class PlainCell(Cell):
 
     @override
     async def tell(self, message: Any, options: SendOptions | None = None) -> None:
-        # The same as `tell_nowait`, repeated to save its call.
+        # Shortcut of `tell_nowait`, which saves its call.
         mailbox = self.mailbox
         if options is not None:
             await super().tell(message, options)

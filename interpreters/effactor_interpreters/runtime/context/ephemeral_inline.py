@@ -68,6 +68,7 @@ def ask_at_once(
         A tuple of the reply alone. If the actor does not end at once, the `EphemeralAsk` that
         goes on with it; `LATER` if it is others' turn; None if it takes more to start this one.
     """
+    # Shortcut of `EphemeralAsk.set_out`. Without it, asking 100 children takes 5 times as long.
     system: System = owner.system
     kind: Any = node.actor
     behavior = getattr(kind, "__effactor_behavior__", None)

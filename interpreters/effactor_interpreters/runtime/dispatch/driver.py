@@ -6,8 +6,8 @@ request is a cell with its inbox, of which the driver handles a batch; or one co
 ask that is handled on the sender's stack. A driver yields `DONE` between requests; anything
 else that it yields is what the handler waits for.
 
-Most handlers are `def` ones that return a plain value: they are called here. A driver does the
-rest.
+In a simulation each message is an event of its own, so `handle` handles exactly one. It calls a
+`def` handler itself, and leaves the rest to a driver.
 """
 
 from __future__ import annotations
@@ -166,7 +166,7 @@ def batch(cell: Cell, inbox: Any) -> Generator[Any, Any, None]:
         if not expected:
             note_handling(cell, message, failure)
         heard = reply is not None and not reply.done()
-        if heard:
+        if reply is not None and heard:
             handler_failed(reply, failure)
         if not expected and cell.state != STOPPED:
             if not heard:  # sent with `tell`, or its sender has left

@@ -1,4 +1,7 @@
-"""Run handlers in real asyncio tasks, on Pythons on which a cell cannot be the current task."""
+"""Run handlers in real asyncio tasks, on Pythons on which a cell cannot be the current task.
+
+It is much slower, and is the insurance against a Python that changes asyncio's private hooks.
+"""
 
 from __future__ import annotations
 

@@ -2,7 +2,8 @@
 
 All of it runs in the driver of the actor's cell.
 
-So a database that is away for a moment costs the messages of that moment, and not the actor.
+An actor whose restart failed waits for its next message (`Unstarted`), and tries again then. So a
+database that is away for a moment costs the messages of that moment, and not the actor.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The end of an actor: close its mailbox, remove it, and tell those who wait or watch.
 
-Both actors keep the watch: the watched one knows whom to tell, the watcher what it still wants to
-hear. What is sent is a system message, which becomes `Terminated` only if the watch still exists
-when it arrives.
+When one actor watches another, both keep the watch: the watched one knows whom to tell, the watcher
+what it still wants to hear. What is sent is a system message, which becomes `Terminated` only if
+the watch still exists when it arrives.
 """
 
 from __future__ import annotations

@@ -1,4 +1,29 @@
-"""`MessageQueue`: the mailbox of an actor with settings. A full one rejects, drops or lets wait."""
+"""`MessageQueue`: the mailbox of an actor with settings. A full one rejects, drops or lets wait.
+
+The order of users' messages, and what happens to one too many, is up to an `Inbox`, which users can
+write. The queue adds what must hold for every inbox. Things wait in these places:
+
+* `items`: system messages, and messages that were put back. They are taken first. Without an inbox,
+  everything waits here.
+* `inbox`: users' messages.
+* `blocked`: messages whose senders wait for room, in the order in which they came.
+* `_behind`: system messages that wait for the messages before them: see `barriers.py`.
+* `_ending`: a graceful stop. It is taken when the inbox is empty. Later messages are refused, or
+  kept in `_late` for the next incarnation of a virtual actor.
+
+Invariants:
+
+* The inbox gets no system message. It could drop a stop, reorder it, or have no room for it.
+* No new message overtakes one in `blocked`, unless it comes from another thread, which cannot wait.
+* A message is refused for lack of room only after the withdrawn ones have been removed.
+* If other threads may tell, `_lock` guards the inbox, which so needs no lock of its own. Replies
+  are settled and listeners are called without the lock, on the event loop.
+* An inbox that raises does not end the actor, and an ask that it fails to take gets an error.
+* `len` may promise too much, because an inbox is foreign code. Then `popleft` returns `PROBE`.
+
+Rejected: one class of mailbox for all actors. Drivers use the methods of a deque, so a plain actor
+has a real deque, whose methods are written in C, and pays nothing for any of this.
+"""
 
 from __future__ import annotations
 
@@ -132,7 +157,8 @@ class MessageQueue:
         return sender is None or envelope_of(sender) is None
 
     def put_at_once(self, message: Any) -> bool:
-        """Accept a message of `tell` if there is room and no sender waits: a shortcut of `put`."""
+        """Accept a message of `tell` if there is room and no sender waits."""
+        # Shortcut of `put`.
         cell, items, is_bare = self.cell, self.items, False
         if not (self.is_direct and cell.system.world.direct):
             return False

@@ -1,8 +1,10 @@
 """What happens to a message in an envelope: it passes middleware, and its handler runs.
 
-Only a system with a limit pays for it: `ActorSystem(slow=0.1)`, or one in asyncio's debug mode.
+Middleware must await each call of `next_fn`, one after the other, and that is checked. So an actor
+with middleware, too, handles one message at a time.
 
-So an actor with middleware, too, handles one message at a time.
+Handlers that block the event loop are timed here. Only a system with a limit pays for that:
+`ActorSystem(slow=0.1)`, or one in asyncio's debug mode.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ def timed(call: Callable[..., Any], cell: Cell, envelope: MessageEnvelope, messa
     """Let *call* call a handler, and warn of each step that takes too long, if there is a limit."""
     if cell.system.slow is None:
         return call(cell, envelope, message)
-    kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
+    kind: type[Any] = type(message)
     steps = _Steps(cell, kind)
     answer = steps.run(call, cell, envelope, message)
     return steps.awaiting(answer) if type(answer) is COROUTINE else answer
@@ -48,7 +50,7 @@ def timed_program(cell: Cell, step: Callable[..., Any], *args: Any) -> Any:
     envelope = envelope_of(cell)
     if envelope is None:  # a hook's
         return step(*args)
-    kind: type[Any] = type(envelope.message)  # pyright: ignore[reportUnknownVariableType]
+    kind: type[Any] = type(envelope.message)
     return _Steps(cell, kind).run(step, *args)
 
 

@@ -1,10 +1,27 @@
 """`Scheduler`: the run queue of a system, which gives actors and programs their turns.
 
-The quickest ways to send check it only now and then: see the guide on threads. All others call
-`check_here`.
+To the event loop, all actors of a system are one callback, `drain`. It runs the cells and fibers
+that are ready, in order. The scheduler also keeps the idle drivers, and knows who is running.
 
-After each slice of time the event loop gets a turn. The scheduler also keeps idle drivers, and
-knows who is running.
+Invariants:
+
+* While `ready` is not empty, `drain` is scheduled or runs, and it is never scheduled twice.
+* After `SLICE` seconds the event loop gets a turn, so that timers and sockets are served. Asks on
+  the sender's stack count, too: each spends some `budget`, and only `renew` reads the clock.
+* The budget is 0 after each `drain`. So the next ask calls `renew`, which also checks the thread.
+  The quickest ways to send check the thread only there; all others call `check_here`.
+* A coroutine that runs on a sender's stack holds a driver of `pool`. So an empty pool means that
+  the stack is deep enough, and the ask goes through the run queue. A driver that leaves with a
+  suspended handler, or ends with an exception, is replaced at once.
+* An entry of `ready` may be out of date, because a sender has run that turn on its own stack.
+  So `run_turn` goes by the state of the cell.
+
+Rejected:
+
+* A callback of the event loop for each turn. A turn of the loop costs more than several asks.
+* Reading the clock at each ask. It is a large part of an ask that takes a quarter of a microsecond.
+* Slices of time in a simulation. Virtual time does not pass while code runs, so `drain` counts
+  turns there, and no ask runs on its sender's stack.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The states of a cell, its closed mailbox, and the data that only few cells need.
 
-An open mailbox is a plain deque (None while it is empty) or a `MessageQueue`.
-
-It is made when it is first needed, so that the cells of most actors stay small.
+An open mailbox is a plain deque (None while it is empty) or a `MessageQueue`. `ColdState` is made
+when it is first needed, so that the cells of most actors stay small.
 """
 
 from __future__ import annotations

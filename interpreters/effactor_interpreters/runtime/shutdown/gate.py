@@ -8,7 +8,8 @@ after the messages before it; when all probes are back, all actors are checked a
 need a few such checks. In a chain of actors that each wait for the outside world before they
 send on, each link needs one more.
 
-Its event loop is closed, or its simulation is over.
+`abandon` is for a system that cannot shut down: its event loop is closed, or its simulation is
+over.
 """
 
 from __future__ import annotations

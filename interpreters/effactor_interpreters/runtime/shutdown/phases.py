@@ -4,7 +4,27 @@
 
 The phases follow each other in this order; some are left out. These events begin the next one: a
 call of `shutdown`, the end of the last run, quiescence, the end of the last actor, the deadline.
-The callers of `shutdown` only wait, so cancelling a call changes nothing.
+
+Invariants:
+
+* The callers of `shutdown` only wait, so cancelling a call changes nothing. A further call can only
+  hurry: the most urgent mode and the earliest deadline count.
+* From CLOSING on, nothing comes in from outside: see `gate.py`. Runs are interrupted first, so that
+  their finalisers can still use the actors.
+* In each mode, actors stop in turn, the latest first, so that `on_stopped` can use earlier ones. An
+  urgent mode first ends their work (`EndWork`). Virtual actors stop at the same time; the others
+  only with `together`, or after the deadline.
+* Only the deadline interrupts `on_stopped`. `GRACE` seconds later, what is left is logged and left
+  behind. So a shutdown with a timeout ends, unless a handler blocks the event loop.
+
+Rejected:
+
+* Doing the work in the coroutine of `shutdown`. It can be cancelled, and there may be several
+  callers, or only a signal.
+* Sending each actor a graceful stop at once. One that has stopped would refuse the messages that
+  others still send while they empty their mailboxes; hence DRAINING.
+* Counting the messages under way, to know when the system is at rest. Each message would pay for
+  it, also while there is no shutdown.
 """
 
 from __future__ import annotations

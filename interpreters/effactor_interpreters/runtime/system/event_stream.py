@@ -1,7 +1,7 @@
 """The events of a system: as calls, as an iterator, and as OpenTelemetry spans.
 
-The sender's OpenTelemetry context is taken when the message is sent, because the handler runs in
-the context of its actor. It needs the OpenTelemetry API alone.
+`trace_messages` needs the OpenTelemetry API alone. It takes the sender's context when the message
+is sent, because the handler runs in the context of its actor.
 """
 
 from __future__ import annotations
