@@ -231,7 +231,8 @@ def test_an_exception_of_the_handler_is_a_defect(world: World) -> None:
 def test_the_synchronous_interpreter() -> None:
     ask = free_ask(SOMEONE, Double(1))
     assert run_free(handle(Ask)(lambda _: 7)(ask)) == 7
-    assert run_free(handle(Ask)(one_more)(ask), {Ask: lambda got: got.message}) == Double(2)
+    asked: object = run_free(handle(Ask)(one_more)(ask), {Ask: lambda got: got.message})
+    assert asked == Double(2)
     with pytest.raises(NoInterpreter, match=r"Double\(number=2\)"):
         run_free(handle(Ask)(one_more)(ask))
 

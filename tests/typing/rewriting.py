@@ -15,7 +15,8 @@ class Sql(Effect[str]):
     pass
 
 
-def limit(ask: Ask) -> Program[Any, Timeout]:
+# Without `Any`: with it mypy cannot choose between overloads, and infers `Any` for the failures.
+def limit(ask: Ask[object]) -> Program[object, Timeout]:
     return ask.timeout(2)
 
 

@@ -103,7 +103,9 @@ MET: dict[str, tuple[str, ...]] = {
 }
 
 
-MARKS = dict.fromkeys((*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.redis_model)
+MARKS: dict[Scenario, pytest.MarkDecorator] = dict.fromkeys(
+    (*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.redis_model
+)
 each = pytest.mark.parametrize(
     "scenario", [pytest.param(one, id=one.__name__, marks=MARKS.get(one, ())) for one in SCENARIOS]
 )
