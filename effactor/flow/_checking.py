@@ -292,9 +292,9 @@ class Checking:
         takes, answers = self._at(node.body)
         if kind is nodes.LoopWithState:  # both are pairs, with the state last
             takes, answers = ((*parts_of(each), Any)[0] for each in (takes, answers))
-        members = get_args(answers) if get_origin(answers) is not None else ()
-        is_step = get_origin(answers) in {Continue, Done}
-        steps = (answers,) if is_step or not members else members
+        origin: Any = get_origin(answers)
+        members = () if origin in {None, Continue, Done} else get_args(answers)
+        steps = members or (answers,)
         if not all(fits(step, union((Continue, Done))) for step in steps):
             what = f"must return Continue or Done, but returns {named(answers)}"
             self._problems.append(Problem(f"{place}.{STEP_NAMES[kind]}.body", what))

@@ -44,8 +44,8 @@ _KINDS: Final[dict[Kind, Any]] = {
 
 
 def _step(name: str) -> dict[str, Any]:
-    fields: dict[str, Any] = {field: _KINDS[kind] for field, kind in STEPS[name].fields.items()}
-    more = {field: fields.pop(field) for field in OPTIONAL if field in fields}
+    fields = {field: _KINDS[kind] for field, kind in STEPS[name].fields.items()}
+    more: dict[str, Any] = {field: fields.pop(field) for field in OPTIONAL if field in fields}
     value = _fields(fields, more) if len(fields) + len(more) > 1 else fields.popitem()[1]
     return {**_fields({name: value}), "description": STEPS[name].about}
 
