@@ -6,10 +6,7 @@ import asyncio
 from dataclasses import dataclass
 
 from benchmarks.classic import Direct, Dispatching, PlainDirect, PlainDispatching
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Message, handler
 
 
 @dataclass(frozen=True, slots=True)

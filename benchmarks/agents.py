@@ -17,10 +17,8 @@ from typing_extensions import override
 from benchmarks.actors import Awaited, Get
 from benchmarks.ephemerals import Boss, gathered
 from benchmarks.measuring import MICRO, Case, Effort, Row, compare, overhead, speedup
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Task
-from effactor.flow._loops import agent
+from effactor.agents import AgentActor, AgentSystem, Task
+from effactor.flow import agent
 
 TOPIC = "agents"
 

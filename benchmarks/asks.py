@@ -23,10 +23,7 @@ from benchmarks.actors import (
 from benchmarks.classic import Direct, stop_all
 from benchmarks.crowds import Crowd, crowds
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorRef, ActorSystem, Do, free_ask, program
 
 TOPIC = "asks"
 

@@ -15,18 +15,25 @@ from typing import Any
 from benchmarks.actors import Awaited, Get, Pause
 from benchmarks.lengths import Shape, growth
 from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead
-from effactor.actors._ref import ActorRef
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._parallel import gather, never, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import bracket
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import recurs
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import (
+    ActorRef,
+    ActorSystem,
+    Do,
+    Program,
+    bracket,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    gather,
+    program,
+    pure,
+    race,
+    recurs,
+    traverse,
+)
+from effactor.coordination import Queue, Semaphore
+from effactor.programs import never
 
 TOPIC = "combinators"
 

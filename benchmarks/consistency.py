@@ -10,10 +10,7 @@ from statistics import median
 from typing import Any
 
 from benchmarks.measuring import Effort, Row
-from effactor.consistency import models
-from effactor.consistency._history import History
-from effactor.consistency._linearizability import Linearizability, linearizable
-from effactor.consistency._model import Model
+from effactor.consistency import History, Linearizability, Model, linearizable, models
 
 TOPIC = "consistency"
 

@@ -22,7 +22,7 @@ from benchmarks.classic import (
     PlainDispatching,
     stop_all,
 )
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
 
 
 @dataclass(frozen=True, slots=True)

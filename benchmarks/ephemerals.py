@@ -15,8 +15,7 @@ from typing_extensions import override
 
 from benchmarks.actors import Awaited, Get, Pause, classic
 from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead, speedup
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem
 
 TOPIC = "ephemerals"
 

@@ -14,8 +14,7 @@ from functools import partial
 from typing import Any
 
 from benchmarks.measuring import NANO, Case, Effort, Row, compare
-from effactor.programs._program import Program
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor import Program, run_free
 
 SHORTEST = 1_000
 LONGEST = 1_000_000

@@ -14,7 +14,7 @@ from typing import Any, Self
 from typing_extensions import override
 
 from benchmarks.actors import Awaited, Counting, Get, Handled, Hop, Relay
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
 
 
 class Library(ABC):

@@ -21,7 +21,7 @@ from typing import Any
 from benchmarks.actors import Awaited, AwaitedState, Get, Plain, PlainState
 from benchmarks.classic import Direct, PlainDirect
 from benchmarks.measuring import Effort, Row
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
 
 TOPIC = "memory"
 

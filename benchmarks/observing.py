@@ -18,9 +18,8 @@ from benchmarks.actors import Awaited, Get, Plain
 from benchmarks.asks import one_by_one
 from benchmarks.measuring import NANO, Case, Comparison, Effort, Row, compare, micros, overhead
 from benchmarks.tells import BURST, bursts
-from effactor.actors._actor import Actor
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, Middleware
+from effactor.actors import MiddlewareContext, Next
 
 TOPIC = "observing"
 

@@ -21,12 +21,9 @@ from typing_extensions import override
 
 from benchmarks.actors import Get
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
-from effactor.topics._topic import topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem
+from effactor.interpreters import RedisBroker, RedisMailbox
+from effactor.topics import topic
 
 TOPIC = "processes"
 

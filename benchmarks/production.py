@@ -16,13 +16,7 @@ from benchmarks.asks import one_by_one
 from benchmarks.classic import ClassicActor, Direct, stop_all
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.tells import BURST, awaited_bursts
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, MemoryMailbox, Message, Middleware, handler, pool
 
 TOPIC = "production"
 

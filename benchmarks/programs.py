@@ -9,14 +9,20 @@ from typing import Any, final
 
 from benchmarks.lengths import Shape, growth
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import Random, free_random
-from effactor.programs._handle import handle
-from effactor.programs._operation import Operation
-from effactor.programs._program import Program, pure
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import (
+    ActorSystem,
+    Do,
+    Effect,
+    Program,
+    free_random,
+    handle,
+    perform,
+    program,
+    pure,
+    run_free,
+)
+from effactor.programs import Operation, Random
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 TOPIC = "programs"
 

@@ -12,17 +12,9 @@ from dataclasses import dataclass
 from statistics import median
 
 from benchmarks.measuring import MICRO, Effort, Row
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program, pure
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import Verdict, explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, Verdict, explore, simulate
 
 TOPIC = "simulator"
 

@@ -17,11 +17,10 @@ from typing import Any
 
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.memory import resident
-from effactor.stream_agents._app import App
-from effactor.streams._sources import received, stream_of
-from effactor.streams._stream import Stream
-from effactor.topics._topic import topic
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
+from effactor.stream_agents import App
+from effactor.streams import Stream, received, stream_of
+from effactor.topics import topic
 
 TOPIC = "streams"
 

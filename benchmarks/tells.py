@@ -14,7 +14,7 @@ from benchmarks.by_hand import LeastSystem
 from benchmarks.classic import stop_all
 from benchmarks.crowds import crowds
 from benchmarks.measuring import Case, Effort, Row, compare, speedup
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
 
 TOPIC = "tells"
 

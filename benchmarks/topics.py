@@ -11,9 +11,8 @@ from typing_extensions import override
 
 from benchmarks.actors import Get
 from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead
-from effactor.actors._actor import Actor
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem
+from effactor.topics import Subscription, topic
 
 TOPIC = "topics"
 

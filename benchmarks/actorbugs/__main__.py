@@ -8,8 +8,8 @@ import sys
 from benchmarks.actorbugs.arguments import count, named, programs
 from benchmarks.actorbugs.searching import Search, searches
 from benchmarks.actorbugs.tables import by_program, by_strategy
-from effactor.programs._program import pure
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor import pure
+from effactor.interpreters import explore
 
 STRATEGIES = "portfolio,pos,random,pct,deviations,dpor"
 

@@ -8,16 +8,21 @@ from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.cells import Add, Cell, CellRef, Read, Write
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.coordination._semaphore import Semaphore
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Message,
+    free_ask,
+    free_lookup,
+    free_spawn,
+    free_tell,
+    handler,
+    program,
+)
+from effactor.coordination import Semaphore
 from effactor.errors import ActorNotFound, AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_lookup, free_spawn
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- lost update
 

@@ -6,8 +6,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from effactor.faults._budget import Faults
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Faults, Simulation
 
 Scenario = Callable[[Simulation], None] | Callable[[], Coroutine[Any, Any, None]]
 

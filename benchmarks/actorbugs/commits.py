@@ -9,12 +9,8 @@ from typing import Any
 from typing_extensions import override
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults
-from effactor.programs._sending import free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import Actor, ActorRef, free_tell, handler
+from effactor.interpreters import Faults, Simulation
 
 COORDINATOR = "/coordinator"
 

@@ -6,14 +6,9 @@ from dataclasses import dataclass
 from functools import partial
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- Paxos
 

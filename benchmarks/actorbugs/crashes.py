@@ -9,15 +9,9 @@ from typing import Any
 from typing_extensions import override
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Terminated
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, Terminated, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Faults, Simulation
 
 # ---------------------------------------------------------------- acknowledged, and gone
 

@@ -7,16 +7,9 @@ from functools import partial
 from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._context import Cancellable
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program, pure
+from effactor.actors import Cancellable
+from effactor.interpreters import Faults, Simulation
 
 # ---------------------------------------------------------------- a deposit that comes twice
 

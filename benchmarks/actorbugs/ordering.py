@@ -7,16 +7,22 @@ from functools import partial
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.cells import Cell, CellRef, Read, Write
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Message,
+    Program,
+    free_ask,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask, free_tell, stash, unstash_all
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation
+from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- a job overtakes the set-up
 

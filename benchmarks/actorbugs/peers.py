@@ -24,7 +24,7 @@ from benchmarks.actorbugs.arguments import count
 from benchmarks.actorbugs.bug import Scenario
 from benchmarks.actorbugs.catalogue import RACES
 from benchmarks.actorbugs.tables import table
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 JITTER = 0.01
 """Seconds by which a sleep may last longer: the default of effactor's simulator."""

@@ -12,22 +12,23 @@ from typing import Any
 from typing_extensions import override
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults
-from effactor.middleware._retry import SkipRepeats
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call
-from effactor.programs._sending import free_tell
-from effactor.topics._operations import free_publish
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    SendOptions,
+    free_call,
+    free_tell,
+    handler,
+    program,
+)
+from effactor.actors import CancellationToken
+from effactor.interpreters import Faults, RedisBroker, RedisMailbox, RedisModel
+from effactor.middleware import SkipRepeats
+from effactor.topics import Subscription, free_publish, topic
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @asynccontextmanager

@@ -10,15 +10,9 @@ from functools import partial
 from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Faults, Simulation
 
 # ---------------------------------------------------------------- two votes in a term
 

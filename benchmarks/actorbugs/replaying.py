@@ -16,9 +16,7 @@ from dataclasses import dataclass
 
 from benchmarks.actorbugs.arguments import count
 from benchmarks.actorbugs.catalogue import BUGS
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import explore, replay, simulate
 
 
 @dataclass(frozen=True, slots=True)

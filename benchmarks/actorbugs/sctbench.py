@@ -10,13 +10,10 @@ from functools import partial
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.cells import Add, Cell, CellRef, Read, Write
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._semaphore import Semaphore
+from effactor import Do, Program, free_ask, program
+from effactor.coordination import Deferred, Semaphore
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation
 
 LOCK = Semaphore(1, name="lock")
 OTHER_LOCK = Semaphore(1, name="other lock")

@@ -11,7 +11,7 @@ from statistics import mean, median
 
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.catalogue import BUGS
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 TIMED = 200
 """Schedules of a fixed twin by which its speed is measured."""

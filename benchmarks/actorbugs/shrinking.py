@@ -17,7 +17,7 @@ from benchmarks.actorbugs.arguments import count, named, programs
 from benchmarks.actorbugs.bug import Bug, Scenario
 from benchmarks.actorbugs.catalogue import BUGS
 from benchmarks.actorbugs.tables import table
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 AIM = 0.95
 """Share of the failures that are to have the fewest deviations there are."""

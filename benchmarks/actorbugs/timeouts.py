@@ -8,16 +8,23 @@ from functools import partial
 from typing import Any
 
 from benchmarks.actorbugs.bug import Bug
-from effactor.actors._actor import Actor
-from effactor.actors._context import Cancellable
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_tell,
+    handler,
+    program,
+    pure,
+)
+from effactor.actors import Cancellable
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell, stash, unstash_all
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation
+from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- a late reply
 

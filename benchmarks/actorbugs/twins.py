@@ -9,7 +9,7 @@ import argparse
 import sys
 
 from benchmarks.actorbugs.arguments import count, named, programs
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 
 def main(arguments: list[str] | None = None) -> int:

@@ -15,23 +15,34 @@ from typing import Any
 
 import pytest
 
-from effactor import events
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._mailboxes import FastMailbox, MemoryMailbox, ThreadedMailbox
-from effactor.actors._message import Priority
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, When
-from effactor.actors._supervision import AllForOneStrategy, Directive, OneForOneStrategy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
+    AllForOneStrategy,
+    Directive,
+    FastMailbox,
+    MemoryMailbox,
+    Middleware,
+    OneForOneStrategy,
+    SendOptions,
+    ThreadedMailbox,
+    VirtualActorRegistry,
+    events,
+    free_ask,
+    free_join,
+    free_spawn,
+    free_stop,
+    free_tell,
+    free_unwatch,
+    free_watch,
+    pool,
+    pure,
+)
+from effactor.actors import CancellationToken, Priority, When
 from effactor.errors import ActorNotFound, ActorStopped, UnboundRef
-from effactor.programs._lifecycle import free_join, free_spawn, free_stop, free_unwatch, free_watch
-from effactor.programs._program import pure
-from effactor.programs._replies import free_ask_stream
-from effactor.programs._sending import become, free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.programs import become, free_ask_stream
 
 Words = tuple[str, ...]
 Value = tuple[Callable[[], Any], type[BaseException], Words]

@@ -12,19 +12,24 @@ import pytest
 from common import Broken, log, outcome
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Priority
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_sleep,
+    free_tell,
+    handler,
+    program,
+    pure,
+)
+from effactor.actors import Priority
 from effactor.errors import Unhandled
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import become, free_ask, free_tell, stash, unbecome, unstash_all
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.programs import become, stash, unbecome, unstash_all
 
 
 class Jammed(Exception):

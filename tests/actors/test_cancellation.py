@@ -11,16 +11,20 @@ from typing import Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    Message,
+    SendOptions,
+    free_ask,
+    free_sleep,
+    free_tell,
+    handler,
+)
+from effactor.actors import CancellationToken
 from effactor.errors import AskCancelled, AskTimeout
-from effactor.programs._environment import free_sleep
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 LOG: list[Any] = []
 

@@ -10,18 +10,19 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.agents._agent import AgentActor
-from effactor.agents._task import Task
+from effactor import (
+    Actor,
+    ActorSystem,
+    MemoryMailbox,
+    Middleware,
+    VirtualActorRegistry,
+    free_ask,
+    free_spawn,
+    handler,
+    pool,
+)
+from effactor.agents import AgentActor, Task
 from effactor.errors import MailboxFull
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from worlds import World

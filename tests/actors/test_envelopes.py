@@ -12,21 +12,28 @@ from typing import Any
 import pytest
 from worlds import World, in_one_of_each, in_one_world
 
-from effactor.actors._actor import Actor
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    MemoryMailbox,
+    Message,
+    Program,
+    SendOptions,
+    free_ask,
+    free_sleep,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+)
+from effactor.actors import Envelope, Priority
 from effactor.actors._behavior import reads_envelopes
-from effactor.actors._envelope import Envelope, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message, Priority
-from effactor.actors._ref import ActorRef
 from effactor.errors import AskTimeout
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask, free_tell, schedule_once, stash, unstash_all
+from effactor.programs import schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

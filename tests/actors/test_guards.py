@@ -11,17 +11,21 @@ from common import log, outcome
 from returns.result import Success
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    free_ask,
+    free_sleep,
+    handler,
+    program,
+)
 from effactor.errors import AskFailed, HandlerFailed, Unhandled
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
+from effactor.programs import stash, unstash_all
 
 
 class Odd(Exception):

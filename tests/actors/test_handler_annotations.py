@@ -10,11 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from common import Get, refused
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, pure
+from effactor import Actor, Do, Message, Program, handler, program, pure
 
 if TYPE_CHECKING:
     from decimal import Decimal

@@ -12,11 +12,9 @@ import pytest
 from common import refused
 from typing_extensions import TypeAliasType
 
-from effactor.actors._actor import Actor
+from effactor import Actor, Message, Program, handler, pure
+from effactor.actors import Priority
 from effactor.actors._behavior import NoGuardHolds
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Priority
-from effactor.programs._program import Program, pure
 
 
 @dataclass(frozen=True)

@@ -10,10 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, Message, handler
 
 
 @dataclass(frozen=True)

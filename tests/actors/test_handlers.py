@@ -11,12 +11,7 @@ from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedD
 from common import Get, refused
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, pure
+from effactor import Actor, ActorRef, Do, Message, Program, handler, program, pure
 
 T = TypeVar("T")
 

@@ -8,7 +8,8 @@ from typing import Any, get_args
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.actors._mailboxes import FifoInbox, Full, Overflow, PriorityInbox
+from effactor.actors import Full, Overflow
+from effactor.actors._mailboxes import FifoInbox, PriorityInbox
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 

@@ -9,7 +9,8 @@ from common import Get, NoStock
 from pydantic import BaseModel, ValidationError
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor.actors._message import Declaration, Message, declared
+from effactor import Message
+from effactor.actors._message import Declaration, declared
 
 T = TypeVar("T")
 R = TypeVar("R")

@@ -10,17 +10,22 @@ from typing import Any
 import pytest
 from worlds import in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, Envelope, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import StopMode
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    SendOptions,
+    StopMode,
+    VirtualActorRegistry,
+    free_ask,
+    free_tell,
+    handler,
+)
+from effactor.actors import CancellationToken, Envelope
 from effactor.errors import AskCancelled, BranchesFailed
-from effactor.programs._replies import free_ask_stream
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.programs import free_ask_stream
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)

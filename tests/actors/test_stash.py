@@ -11,23 +11,28 @@ from common import Lost, log, outcome
 from returns.result import Failure
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_self,
+    free_sleep,
+    free_stop,
+    gather,
+    handler,
+    program,
+    pure,
+    race,
+)
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Failed
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._fork import Fiber
-from effactor.programs._lifecycle import free_self, free_stop
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import Fiber, stash, unstash_all
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)

@@ -11,18 +11,24 @@ import pytest
 from common import Run, log
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import Inbox, Mailbox, MemoryMailbox, ThreadedMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Mailbox,
+    MemoryMailbox,
+    Message,
+    SendOptions,
+    ThreadedMailbox,
+    free_call,
+    free_sleep,
+    handler,
+    pool,
+    program,
+)
+from effactor.actors import Inbox
 from effactor.errors import ActorNotFound, HandlerFailed, UnknownActors
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore
 
 
 @dataclass(frozen=True)

@@ -9,18 +9,25 @@ from typing import Any
 import pytest
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.actors._pool import pool
-from effactor.actors._stopping import AfterIdle, AfterMessage, StopMode, StopPolicy
+from effactor import (
+    Actor,
+    ActorSystem,
+    AfterIdle,
+    AfterMessage,
+    MemoryMailbox,
+    Message,
+    Middleware,
+    Program,
+    StopMode,
+    StopPolicy,
+    free_ask,
+    free_spawn,
+    handler,
+    pool,
+)
+from effactor.actors import MiddlewareContext, Next
 from effactor.errors import ActorStopped, Deadlock, Unhandled
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import stash, unstash_all
 
 LOG: list[str] = []
 

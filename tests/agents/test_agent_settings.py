@@ -8,16 +8,11 @@ from typing import Any, Generic, TypeVar
 import pytest
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Assignment, Task
+from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, OneForOneStrategy
+from effactor.actors import SupervisorStrategy
+from effactor.agents import AgentActor, AgentSystem, Assignment, Task
 from effactor.errors import MailboxFull, Timeout
-from effactor.flow._loops import agent
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.flow import agent
 
 T = TypeVar("T")
 

@@ -13,22 +13,35 @@ import pytest
 from common import log
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.agents._agent import AgentActor
-from effactor.agents._events import StreamEvent, StreamResult, TaskEvent
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Assignment, Task, TaskResult, TaskStatus
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    exponential,
+    free_ask,
+    free_sleep,
+    handler,
+    pool,
+    program,
+    pure,
+    recurs,
+)
+from effactor.agents import (
+    AgentActor,
+    AgentSystem,
+    Assignment,
+    StreamEvent,
+    StreamResult,
+    Task,
+    TaskEvent,
+    TaskResult,
+    TaskStatus,
+)
 from effactor.errors import AskTimeout, Unhandled
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import exponential, recurs
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 class Upper(AgentActor[str, str]):

@@ -18,9 +18,7 @@ import pytest
 from endpoints import STREAMED, event, served
 
 import effactor.agents._chat_completions as answers
-from effactor.agents._chat_completions import ChatCompletions
-from effactor.agents._models import ChatMessage, ModelAgent
-from effactor.agents._system import AgentSystem
+from effactor.agents import AgentSystem, ChatCompletions, ChatMessage, ModelAgent
 from effactor.errors import ModelFailed
 
 HELLO = [ChatMessage("system", "Be kind."), ChatMessage("user", "Grüße")]

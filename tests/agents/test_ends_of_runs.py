@@ -11,14 +11,9 @@ from typing import Any
 import pytest
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
-from effactor.agents._agent import AgentActor
-from effactor.agents._run import AgentRun
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Assignment, Task, TaskResult
+from effactor import Actor, ActorRef, ActorSystem
+from effactor.agents import AgentActor, AgentRun, AgentSystem, Assignment, Task, TaskResult
 from effactor.errors import AskTimeout
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 class Slow(AgentActor[float, float]):

@@ -12,9 +12,7 @@ from langchain_core.messages import AIMessage, HumanMessage, SystemMessage
 from langchain_core.output_parsers import StrOutputParser
 from langchain_core.runnables import RunnableLambda
 
-from effactor.agents._langchain import LangChainModel
-from effactor.agents._models import ModelAgent
-from effactor.agents._system import AgentSystem
+from effactor.agents import AgentSystem, LangChainModel, ModelAgent
 from effactor.errors import ModelFailed
 
 

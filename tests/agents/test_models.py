@@ -8,13 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.agents._models import ChatMessage, ModelAgent
-from effactor.agents._system import AgentSystem
+from effactor.agents import AgentSystem, ChatMessage, ModelAgent
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 seen: list[Any] = []
 

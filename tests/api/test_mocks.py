@@ -8,10 +8,8 @@ from unittest.mock import AsyncMock, create_autospec
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem
 from effactor.errors import UnboundRef
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 MOCKS = [
     pytest.param(lambda: create_autospec(ActorRef), id="create_autospec"),

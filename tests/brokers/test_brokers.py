@@ -26,24 +26,18 @@ import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import WORLDS, marks_of
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.topics._codecs import Encoded
-from effactor.topics._operations import free_subscribe, free_unsubscribe
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.memory import GroupMember, MemoryBroker
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.topics import Encoded, Subscription, free_subscribe, free_unsubscribe, topic
+from effactor_interpreters.brokers.memory import GroupMember
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from worlds import World
 
-    from effactor.topics._broker import Broker
+    from effactor.topics import Broker
 
 BROKERS: Final[dict[str, Callable[[RedisServer], Broker]]] = {
     "memory": lambda _: MemoryBroker(),

@@ -16,16 +16,11 @@ import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import ImpatientLoop
 
-from effactor import stream_agents
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
-from effactor.stream_agents._app import App
-from effactor.topics._codecs import Codec
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker, lag
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem, stream_agents
+from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel
+from effactor.stream_agents import App
+from effactor.topics import Codec, Subscription, topic
+from effactor_interpreters.brokers.redis.broker import lag
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

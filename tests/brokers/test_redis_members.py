@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
+from effactor.interpreters import RedisBroker, RedisModel
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

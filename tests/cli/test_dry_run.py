@@ -12,12 +12,12 @@ if TYPE_CHECKING:
 
 PLAN = """
     from dataclasses import dataclass
-    from effactor.actors._message import Message
-    from effactor.actors._ref import ActorRef
-    from effactor.programs._do import program
-    from effactor.programs._environment import free_call, free_sleep
-    from effactor.programs._program import pure
-    from effactor.programs._sending import free_ask
+    from effactor import Message
+    from effactor import ActorRef
+    from effactor import program
+    from effactor import free_call, free_sleep
+    from effactor import pure
+    from effactor import free_ask
 
 
     @dataclass(frozen=True)

@@ -24,8 +24,8 @@ HIDING = "print('a file of the current folder ran')\nraise ImportError"
 GREETING = """
     import sys
 
-    from effactor.programs._environment import free_log
-    from effactor.programs._program import pure
+    from effactor import free_log
+    from effactor import pure
 
     hello = free_log("info", "a greeting").then(pure("hello"))
     print("imported from", sys.path[0] and "here", file=sys.stderr)
@@ -95,7 +95,7 @@ def full_disk() -> TextIO:
 
 
 PRINTING = """
-    from effactor.programs._program import pure
+    from effactor import pure
 
     def much():
         for _ in range(10_000):
@@ -125,8 +125,8 @@ def test_an_output_that_takes_nothing_is_told_in_one_line(
 
 
 NAMES = """
-    from effactor.actors._actor import Actor
-    from effactor.programs._program import pure
+    from effactor import Actor
+    from effactor import pure
 
     class Rude(Actor):
         def on_receive(self, message):

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from shell import Shell
 
 AGENTS = """
-    from effactor.agents._agent import AgentActor
+    from effactor.agents import AgentActor
 
 
     class Search(AgentActor[str, list[str]]):
@@ -60,7 +60,7 @@ def test_wrong_types_are_found_where_they_are_written(shell: Shell) -> None:
     shell.write(
         "more.py",
         """
-        from effactor.flow._loops import agent
+        from effactor.flow import agent
         from staff import Search, join
 
         searching = agent(Search).map(join).flat_map(agent(Search))

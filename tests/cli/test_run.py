@@ -14,11 +14,11 @@ if TYPE_CHECKING:
 
 WORK = """
     import asyncio, os, signal, sys
-    from effactor.actors._actor import Actor
-    from effactor.programs._do import program
-    from effactor.programs._lifecycle import free_self, free_spawn
-    from effactor.programs._program import fail, pure
-    from effactor.programs._sending import free_ask
+    from effactor import Actor
+    from effactor import program
+    from effactor import free_self, free_spawn
+    from effactor import fail, pure
+    from effactor import free_ask
 
 
     class Double(Actor):

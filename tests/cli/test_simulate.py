@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from shell import Shell
 
 RACE = """
-    from effactor.actors._actor import Actor
-    from effactor.programs._do import program
-    from effactor.programs._environment import free_sleep
-    from effactor.programs._sending import free_ask
+    from effactor import Actor
+    from effactor import program
+    from effactor import free_sleep
+    from effactor import free_ask
 
 
     class Last(Actor):
@@ -130,8 +130,8 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
     shell.write(
         "network.py",
         """
-        from effactor.programs._sending import free_tell
-        from effactor.faults._budget import Faults
+        from effactor import free_tell
+        from effactor.interpreters import Faults
         from race import Last
 
         LOSS = Faults(drop="/last")
@@ -219,8 +219,8 @@ def test_an_exception_in_a_scenario_says_where(shell: Shell) -> None:
 
 LEAVING = """
     import asyncio, os, sys
-    from effactor.actors._actor import Actor
-    from effactor.programs._sending import free_ask
+    from effactor import Actor
+    from effactor import free_ask
 
 
     class Leaving(Actor):

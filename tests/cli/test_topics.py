@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
+from effactor.interpreters import RedisBroker
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

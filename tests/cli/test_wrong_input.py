@@ -10,9 +10,9 @@ if TYPE_CHECKING:
     from shell import Shell
 
 STALL = """
-    from effactor.programs._do import program
-    from effactor.programs._environment import free_sleep
-    from effactor.flow._loops import pure
+    from effactor import program
+    from effactor import free_sleep
+    from effactor.flow import pure
 
     trimmed = pure(str.strip)
     STOCK = {"tea": 1}

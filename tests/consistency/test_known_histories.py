@@ -6,9 +6,7 @@ from typing import Any
 
 import pytest
 
-from effactor.consistency import models
-from effactor.consistency._history import History
-from effactor.consistency._linearizability import linearizable
+from effactor.consistency import History, linearizable, models
 from effactor.consistency.models import (
     CompareAndSet,
     Dequeue,

@@ -17,9 +17,7 @@ from histories import (
 from hypothesis import given, note, settings
 from hypothesis import strategies as st
 
-from effactor.consistency._history import History, RecordedOperation
-from effactor.consistency._linearizability import linearizable
-from effactor.consistency._model import Model
+from effactor.consistency import History, Model, RecordedOperation, linearizable
 
 each_object = pytest.mark.parametrize("name", sorted(OBJECTS))
 

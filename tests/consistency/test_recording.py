@@ -8,29 +8,28 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.consistency import models
-from effactor.consistency._history import History
-from effactor.consistency._linearizability import linearizable
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    fail,
+    free_ask,
+    free_sleep,
+    handler,
+    program,
+    pure,
+)
+from effactor.consistency import History, linearizable, models
 from effactor.consistency.models import CompareAndSet, Read, Write
 from effactor.errors import AskFailed, AskTimeout
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 
 class Mismatch(Exception):

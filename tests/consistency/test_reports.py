@@ -8,10 +8,16 @@ from typing import Any
 
 import pytest
 
-from effactor.consistency import models
-from effactor.consistency._history import History, RecordedOperation
-from effactor.consistency._linearizability import Linearizability, diagram, linearizable
-from effactor.consistency._model import ANYTHING, Model
+from effactor.consistency import (
+    ANYTHING,
+    History,
+    Linearizability,
+    Model,
+    RecordedOperation,
+    diagram,
+    linearizable,
+    models,
+)
 from effactor.consistency.models import Dequeue, Enqueue, Get, Put, Read, Write
 from effactor.errors import Undecided
 

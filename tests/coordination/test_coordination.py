@@ -14,23 +14,29 @@ from returns.pipeline import is_successful
 from typing_extensions import TypeVar
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    handler,
+    program,
+    pure,
+    race,
+    zip_,
+)
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import Deadlock
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask
-from effactor.programs._zip import zip_
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 A = TypeVar("A")
 

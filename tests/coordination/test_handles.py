@@ -8,11 +8,9 @@ from typing import Any
 
 import pytest
 
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
-from effactor.programs._operation import Operation
-from effactor.programs._program import Program, pure
+from effactor import Program, pure
+from effactor.coordination import Deferred, Queue, Semaphore
+from effactor.programs import Operation
 
 HANDLES: list[Any] = [Queue(), Deferred(), Semaphore(1)]
 

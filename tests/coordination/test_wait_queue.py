@@ -5,9 +5,9 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from effactor import FailedWith, Succeeded
 from effactor.coordination._deferred import DeferredRules
 from effactor.coordination._handle import WaitQueue
-from effactor.programs._exits import FailedWith, Succeeded
 
 
 @given(st.lists(st.tuples(st.sampled_from(["append", "leave", "pop"]), st.integers(0, 5))))

@@ -4,16 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
+from effactor import Do, FailedWith, Program, Succeeded, fail, program, pure, run_free, zip_
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import Deadlock
-from effactor.programs._do import Do, program
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._zip import zip_
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor.interpreters import dry_run
 
 
 @program

@@ -9,7 +9,7 @@ import pytest
 _TESTS = Path(__file__).parents[1]
 PAGE = """\
 ```python
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef
 
 ref = ActorRef.at("/worker")
 ref.ask

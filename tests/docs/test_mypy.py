@@ -38,8 +38,8 @@ from returns.pipeline import flow, pipe
 from returns.pointfree import alt, apply, bind, bind_result, lash, map_
 from returns.result import Result
 
-from effactor.programs._effects import Effect
-from effactor.programs._program import Program, pure
+from effactor import Effect
+from effactor import Program, pure
 
 
 class Sql(Effect[str]): ...
@@ -76,18 +76,18 @@ WRONG = """
 from dataclasses import dataclass
 from typing import Never
 
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Message
+from effactor import ActorRef
 from effactor.errors import AskFailed
-from effactor.programs._do import Do
-from effactor.programs._effects import Effect
-from effactor.programs._program import Program
-from effactor.programs._do import program
-from effactor.programs._effects import perform
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import fail
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor import Do
+from effactor import Effect
+from effactor import Program
+from effactor import program
+from effactor import perform
+from effactor import free_sleep
+from effactor import fail
+from effactor import free_ask, free_tell
+from effactor import run_free
 
 
 class Get(Message[int]): ...

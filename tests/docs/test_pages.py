@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from races import never_many
 
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,17 +11,27 @@ from typing import Any, Generic, TypeVar
 import pytest
 from common import NoStock
 
+from effactor import (
+    ActorRef,
+    Died,
+    Effect,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    fail,
+    free_ask,
+    free_call,
+    free_lookup,
+    free_now,
+    free_self,
+    free_tell,
+    perform,
+    pure,
+)
 from effactor import programs as ops
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
 from effactor.errors import ActorNotFound, AskTimeout, Failed, HandlerFailed, MissingAnswer
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_now
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._lifecycle import free_lookup, free_self
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.dry_run.interpreter import dry_run
+from effactor.interpreters import dry_run
 
 T = TypeVar("T")
 

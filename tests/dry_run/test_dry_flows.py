@@ -7,14 +7,11 @@ from typing import Any
 
 import pytest
 
-from effactor.agents._agent import AgentActor
-from effactor.agents._task import Task, TaskResult
+from effactor import FailedWith, Succeeded, fail
+from effactor.agents import AgentActor, Task, TaskResult
 from effactor.errors import MissingAnswer
-from effactor.flow._concurrency import at_least, broadcast, race
-from effactor.flow._loops import agent
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor.programs._program import fail
-from effactor_interpreters.dry_run.interpreter import dry_run
+from effactor.flow import agent, at_least, broadcast, race
+from effactor.interpreters import dry_run
 
 
 class Count(AgentActor[str, int]):

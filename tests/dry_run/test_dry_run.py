@@ -12,33 +12,43 @@ import pytest
 from common import NoStock
 from returns.result import Failure, Success
 
-from effactor.actors._actor import Actor
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._virtual import VirtualId
-from effactor.errors import ActorNotFound, AskFailed, Livelock, MissingAnswer
-from effactor.programs._catch import catch
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import (
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    VirtualActorRegistry,
+    catch,
+    fail,
+    free_ask,
     free_call,
+    free_join,
     free_log,
+    free_lookup,
     free_now,
     free_random,
+    free_self,
     free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
     free_uuid,
+    handle,
+    perform,
+    program,
+    pure,
 )
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._lifecycle import free_join, free_lookup, free_self, free_spawn, free_stop
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor.traces._canonical import digest
-from effactor.traces._record import TraceRecord
+from effactor.actors import VirtualId
+from effactor.errors import ActorNotFound, AskFailed, Livelock, MissingAnswer
+from effactor.interpreters import dry_run
+from effactor.traces import TraceRecord, digest
 from effactor_interpreters.dry_run import recorder
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 
 @dataclass(frozen=True)

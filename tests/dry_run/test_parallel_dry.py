@@ -12,23 +12,32 @@ from typing import Any
 
 import pytest
 
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    ActorRef,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    at_least,
+    fail,
+    free_ask,
+    free_sleep,
+    gather,
+    handle,
+    perform,
+    program,
+    pure,
+    race,
+    run_free,
+    traverse,
+    zip_,
+)
 from effactor.errors import BranchesFailed, Deadlock, Timeout
-from effactor.programs._at_least import at_least
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import Sleep, free_sleep
-from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import first_success, race
-from effactor.programs._sending import free_ask
-from effactor.programs._zip import zip_
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.stepping import step
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor.interpreters import dry_run, step
+from effactor.programs import Exit, Quorum, Sleep, first_success, never
 
 
 @dataclass(frozen=True)

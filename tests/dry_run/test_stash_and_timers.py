@@ -7,20 +7,11 @@ from typing import Any
 
 from common import Tick
 
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now, free_sleep
-from effactor.programs._exits import Succeeded
-from effactor.programs._sending import (
-    CancelTimer,
-    ScheduleOnce,
-    UnstashAll,
-    schedule_once,
-    stash,
-    unstash_all,
-)
-from effactor.traces._canonical import digest
-from effactor_interpreters.dry_run.interpreter import dry_run
+from effactor import ActorRef, Do, Succeeded, free_now, free_sleep, program
+from effactor.interpreters import dry_run
+from effactor.programs import schedule_once, stash, unstash_all
+from effactor.programs._sending import CancelTimer, ScheduleOnce, UnstashAll
+from effactor.traces import digest
 
 CLOCK: ActorRef[Tick] = ActorRef.at("/clock")
 

@@ -29,8 +29,7 @@ import pytest
 from pydantic import BaseModel
 from typing_extensions import TypeAliasType
 
-from effactor.actors._ref import ActorRef
-from effactor.programs._program import Program
+from effactor import ActorRef, Program
 from effactor_interpreters.dry_run.answers import NO_ZERO, zero
 
 T = TypeVar("T")

@@ -7,22 +7,30 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    Program,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    free_tell,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import AskFailed, MailboxFull
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import buggify, free_call, free_now, free_sleep
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask, free_tell
+from effactor.interpreters import Faults
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -12,29 +12,24 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add, Get, Teller, moving, telling
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Terminated
-from effactor.actors._ref import ActorRef
-from effactor.errors import AskFailed, Violation
-from effactor.faults._budget import (
-    Faults,
-    Situation,
-    at_least_one_copy,
-    eventually_heals,
-    minority_of,
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Terminated,
+    free_ask,
+    free_random,
+    free_sleep,
+    free_tell,
+    free_watch,
+    gather,
+    handler,
+    program,
+    pure,
 )
-from effactor.faults._plan import crash, slow
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_random, free_sleep
-from effactor.programs._lifecycle import free_watch
-from effactor.programs._parallel import gather
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.errors import AskFailed, Violation
+from effactor.faults import Situation, at_least_one_copy, crash, eventually_heals, minority_of, slow
+from effactor.interpreters import Faults, Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -204,7 +199,7 @@ def test_a_core_is_healed_where_the_run_would_be_stuck() -> None:
     def scenario(sim: Simulation) -> int:
         return sim.run(free_ask(sim.spawn(Account, "a"), Add()))
 
-    from effactor.faults._plan import pause
+    from effactor.faults import pause
 
     plan = pause("/a", before_event=1, lasting=None)
     assert simulate(scenario, faults=Faults(plan=plan)).error is not None
@@ -335,8 +330,8 @@ def _stop(ref: ActorRef[Any]) -> Any:
 _CHILD = """
 import json, sys
 from faults import test_budget as here
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
+from effactor.interpreters import explore
+from effactor.interpreters import replay
 failure = explore(here.moving(here.Teller), 400, faults=here.some()).failure
 again = replay(here.moving(here.Teller), failure.token)
 print(json.dumps([failure.token, failure.deviations, again.digest]))

@@ -12,22 +12,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._stopping import AfterIdle
+from effactor import Actor, AfterIdle, Do, Message, free_ask, free_now, free_sleep, handler, program
 from effactor.errors import AskTimeout
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now, free_sleep
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import Faults, explore, simulate
 from effactor_interpreters.simulation.world.actor_clocks import LocalClock
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorRef
+    from effactor.interpreters import Simulation
 
 DRIFTS = (0.5, -0.5, 0.1, 3.0)
 

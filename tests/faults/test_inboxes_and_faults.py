@@ -7,26 +7,28 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._mailboxes import MemoryMailbox, ThreadedMailbox
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    SendOptions,
+    ThreadedMailbox,
+    free_ask,
+    free_now,
+    free_tell,
+    gather,
+    program,
+)
 from effactor.errors import AskFailed, AskLost, AskTimeout
-from effactor.faults._budget import Faults
-from effactor.faults._plan import delay, drop, duplicate, partition, reorder
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now
-from effactor.programs._parallel import gather
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.faults import delay, drop, duplicate, partition, reorder
+from effactor.interpreters import Faults, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.faults._fault import Fault
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.faults import Fault
+    from effactor.interpreters import Simulation
 
 # The first has no inbox: all must do as it does.
 MAILBOXES = (

@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 from faults.programs import CASES
 
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
+from effactor.interpreters import explore, replay
 
 IDS = [case[0] for case in CASES]
 

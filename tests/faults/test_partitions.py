@@ -8,22 +8,15 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Add, electing
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults, minority_of
-from effactor.programs._do import Do, program
-from effactor.programs._parallel import gather
-from effactor.programs._sending import free_tell
+from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
+from effactor.faults import minority_of
+from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.events.events import Event
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.faults.events import splits
 from effactor_interpreters.simulation.faults.state import Cut
-from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 class Gossip(Actor[str | Add]):

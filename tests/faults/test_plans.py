@@ -21,17 +21,25 @@ from faults.programs import (
 
 import effactor
 from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Succeeded,
+    free_ask,
+    free_now,
+    free_sleep,
+    free_tell,
+    handler,
+    interpreters,
+    program,
+)
+from effactor import (
     faults as faults_of_users,
 )
-from effactor import interpreters
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, AskFailed, AskLost, AskTimeout, Deadlock, MailboxFull
-from effactor.faults._budget import Faults
-from effactor.faults._fault import Fault
-from effactor.faults._plan import buggify as switched_on
-from effactor.faults._plan import (
+from effactor.faults import (
+    Fault,
     clock,
     crash,
     delay,
@@ -45,15 +53,9 @@ from effactor.faults._plan import (
     restart,
     slow,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._environment import buggify, free_now, free_sleep
-from effactor.programs._exits import Succeeded
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.faults import buggify as switched_on
+from effactor.interpreters import Faults, Simulation, explore, replay, simulate
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -325,8 +327,7 @@ def test_calls_and_sites_fail_by_number() -> None:
         sim.run(_pays)
         return len(bank.charges)
 
-    from effactor.programs._environment import free_call
-    from effactor.programs._program import pure
+    from effactor import free_call, pure
 
     _pays = free_call(charge, "").refine(OSError).lash(lambda error: pure(type(error).__name__))
     outcomes: list[tuple[Any, int]] = [("error", 0), ("timeout", 0), ("maybe", 1)]

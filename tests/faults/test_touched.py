@@ -9,20 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Terminated
-from effactor.actors._ref import ActorRef
-from effactor.faults._budget import Faults
-from effactor.programs._do import program
-from effactor.programs._environment import buggify, free_call
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, handler, program
+from effactor.interpreters import Faults, explore, simulate
+from effactor.programs import buggify
 
 if TYPE_CHECKING:
-    from effactor.programs._do import Do
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import Do
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -8,14 +8,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add, Sender, moving, retrying, telling
 
-from effactor.faults._budget import Faults, eventually_heals
-from effactor.faults._plan import crash, drop
-from effactor.programs._program import pure
-from effactor.programs._sending import free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor import free_tell, pure
+from effactor.faults import crash, drop, eventually_heals
+from effactor.interpreters import Faults, explore
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 def tells(sim: Simulation) -> None:

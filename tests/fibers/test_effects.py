@@ -13,20 +13,28 @@ from common import Broken, Count, Refused, Sql, run
 from returns.result import Failure, Result, Success
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    FailedWith,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    gather,
+    handle,
+    handler,
+    on,
+    perform,
+    program,
+    pure,
+)
 from effactor.errors import UnhandledEffect
-from effactor.programs._do import Do, program
-from effactor.programs._effects import on, perform
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, FailedWith
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor.programs._services import provide, service
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import provide, service
 
 
 @dataclass(frozen=True)

@@ -10,16 +10,23 @@ from hypothesis import given
 from hypothesis import strategies as st
 from returns.result import Failure, Success
 
+from effactor import (
+    ActorRef,
+    Do,
+    Effect,
+    Program,
+    fail,
+    free_ask,
+    free_now,
+    free_random,
+    from_result,
+    perform,
+    program,
+    pure,
+    run_free,
+)
 from effactor import programs as operations
-from effactor.actors._ref import ActorRef
 from effactor.errors import Failed, NoInterpreter, UnhandledEffect
-from effactor.programs._conversions import from_result
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_now, free_random
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.fibers.synchronous import run_free
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,31 +14,37 @@ import pytest
 from common import Broken, log
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._semaphore import Semaphore
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Interrupted,
+    Message,
+    Program,
+    Succeeded,
+    fail,
+    free_ask,
+    free_call,
+    free_self,
+    free_sleep,
+    free_stop,
+    gather,
+    handle,
+    handler,
+    perform,
+    program,
+    pure,
+    run_free,
+    scoped,
+)
+from effactor.coordination import Deferred, Semaphore
 from effactor.errors import Deadlock, FiberInterrupted
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._fork import Fiber
-from effactor.programs._handle import handle
-from effactor.programs._lifecycle import free_self, free_stop
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._resources import scoped
-from effactor.programs._sending import free_ask
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
+from effactor.programs import Fiber, never
 
 if TYPE_CHECKING:
     from collections.abc import Callable

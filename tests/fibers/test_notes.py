@@ -12,16 +12,22 @@ from typing import Any
 import pytest
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

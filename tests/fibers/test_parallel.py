@@ -20,23 +20,35 @@ import pytest
 from common import Lost, Work, Worker, log, timed
 from worlds import World, in_one_of_each
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Program,
+    Succeeded,
+    at_least,
+    fail,
+    free_ask,
+    free_call,
+    free_self,
+    free_sleep,
+    free_stop,
+    gather,
+    handle,
+    handler,
+    perform,
+    program,
+    pure,
+    race,
+    traverse,
+    zip_,
+)
 from effactor.errors import AskFailed, BranchesFailed, Failed
-from effactor.programs._at_least import at_least
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._lifecycle import free_self, free_stop
-from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import first_success, race
-from effactor.programs._sending import free_ask
-from effactor.programs._zip import zip_
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import Exit, Quorum, first_success, never
 
 
 def say(text: str) -> Program[None]:

@@ -15,27 +15,34 @@ from common import Count, Lost, Sql, log, run
 from returns.result import Failure, Success
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.errors import AskFailed, Failed, UnhandledEffect
-from effactor.programs._catch import catch
-from effactor.programs._do import Do, program
-from effactor.programs._effects import perform
-from effactor.programs._environment import (
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    catch,
+    fail,
+    free_ask,
     free_call,
     free_log,
     free_now,
     free_random,
     free_sleep,
+    free_tell,
     free_uuid,
+    gather,
+    handle,
+    handler,
+    perform,
+    program,
+    pure,
 )
-from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.errors import AskFailed, Failed, UnhandledEffect
+from effactor.programs import Exit
 
 
 @dataclass(frozen=True)

@@ -18,21 +18,33 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from worlds import World, in_all
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Program,
+    Succeeded,
+    bracket,
+    fail,
+    free_call,
+    free_sleep,
+    gather,
+    handle,
+    handler,
+    perform,
+    program,
+    pure,
+    race,
+    run_free,
+    scoped,
+    zip_,
+)
 from effactor.errors import Failed
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import Bracket, acquire_release, bracket, scoped
-from effactor.programs._zip import zip_
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import acquire_release, never
+from effactor.programs._resources import Bracket
 
 
 def say(*words: Any) -> Program[None]:

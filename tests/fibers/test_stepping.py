@@ -8,20 +8,30 @@ from typing import Any, Never
 
 import pytest
 
-from effactor.actors._ref import ActorRef
+from effactor import (
+    ActorRef,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Interrupted,
+    Program,
+    Succeeded,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    gather,
+    handle,
+    perform,
+    program,
+    pure,
+    race,
+    zip_,
+)
 from effactor.errors import Timeout
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import Sleep, free_call, free_now, free_sleep
-from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._operation import Operation
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, pure
-from effactor.programs._race import race
-from effactor.programs._sending import Ask, free_ask
-from effactor.programs._zip import zip_
-from effactor_interpreters.fibers.stepping import Request, Stepping, step
+from effactor.interpreters import Request, Stepping, step
+from effactor.programs import Ask, Operation, Sleep, never
 
 ref: ActorRef[Any] = ActorRef.at("/a")
 

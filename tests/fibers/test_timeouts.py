@@ -19,25 +19,37 @@ import pytest
 from common import Lost, Work, Worker, log, timed
 from worlds import World, in_one_of_each
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Died,
+    Directive,
+    Do,
+    FailedWith,
+    Message,
+    OneForOneStrategy,
+    Program,
+    Succeeded,
+    bracket,
+    catch,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    gather,
+    handler,
+    program,
+    pure,
+    race,
+    recurs,
+    scoped,
+    zip_,
+)
 from effactor.errors import AskFailed, AskTimeout, HandlerFailed, Timeout
-from effactor.middleware._retry import RetryMiddleware
-from effactor.programs._catch import catch
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._sending import free_ask
-from effactor.programs._zip import zip_
-from effactor.schedules._basic import recurs
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor.middleware import RetryMiddleware
+from effactor.programs import Exit, acquire_release, never
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 def say(text: str) -> Program[None]:

@@ -10,10 +10,7 @@ import pytest
 from workers import Job, log, run
 
 from effactor.errors import Timeout
-from effactor.flow._concurrency import race
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, pure
-from effactor.flow._nodes import Continue, Done
+from effactor.flow import Continue, Done, Flow, agent, loop, pure, race
 
 if TYPE_CHECKING:
     from worlds import World

@@ -10,14 +10,22 @@ import pytest
 from flows import flows
 from hypothesis import given
 
-from effactor.agents._agent import AgentActor
-from effactor.flow._checking import check
-from effactor.flow._concurrency import at_least, broadcast, zip_all
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
-from effactor.programs._program import Program
-from effactor.programs._program import pure as answering
+from effactor import Program
+from effactor import pure as answering
+from effactor.agents import AgentActor
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
+    agent,
+    at_least,
+    broadcast,
+    check,
+    loop,
+    loop_with_state,
+    pure,
+    zip_all,
+)
 
 
 class Search(AgentActor[str, list[str]]):

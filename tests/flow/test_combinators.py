@@ -12,22 +12,27 @@ from common import Point
 from workers import Job, log, run
 from worlds import World
 
+from effactor import Program, exponential, fail, free_sleep, recurs
+from effactor import pure as answering
 from effactor.errors import AskTimeout, Failed, Timeout
-from effactor.flow import FilterFailed, GuardFailed, LoopExhausted, NoBranch
-from effactor.flow._concurrency import (
+from effactor.flow import (
+    Continue,
+    Done,
+    FilterFailed,
+    GuardFailed,
+    LoopExhausted,
+    NoBranch,
     QuorumResult,
+    agent,
     at_least,
     broadcast,
     first_success,
+    loop,
+    loop_with_state,
+    pure,
     race,
     zip_all,
 )
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program, fail
-from effactor.programs._program import pure as answering
-from effactor.schedules._basic import exponential, recurs
 
 a, b, c = agent(Job("a")), agent(Job("b")), agent(Job("c"))
 boom = ValueError("boom")

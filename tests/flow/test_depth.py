@@ -12,17 +12,25 @@ from flows import hangs, same
 from workers import Job, log, run
 from worlds import in_one_of_each
 
-from effactor.flow._concurrency import at_least, broadcast, first_success, race
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, pure
-from effactor.flow._nodes import Continue, Done
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
+    agent,
+    at_least,
+    broadcast,
+    first_success,
+    loop,
+    pure,
+    race,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 DEEP = 10_000
 AnyFlow = Flow[Any, Any]

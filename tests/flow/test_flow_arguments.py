@@ -11,16 +11,30 @@ from typing import Any, Protocol
 import pytest
 from flows import F, f, same
 
-from effactor.actors._actor import Actor
-from effactor.agents._agent import AgentActor
-from effactor.flow import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
-from effactor.flow._checking import check
-from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._serialization.json_yaml import from_json, from_yaml
-from effactor.flow._serialization.reading import from_dict
-from effactor.flow._serialization.writing import to_dict
+from effactor import Actor
+from effactor.agents import AgentActor
+from effactor.flow import (
+    BadFlow,
+    FilterFailed,
+    Flow,
+    GuardFailed,
+    LoopExhausted,
+    NoBranch,
+    agent,
+    at_least,
+    broadcast,
+    check,
+    first_success,
+    from_dict,
+    from_json,
+    from_yaml,
+    loop,
+    loop_with_state,
+    pure,
+    race,
+    to_dict,
+    zip_all,
+)
 
 one: Any = pure(f)
 other: Any = agent(F)
@@ -312,7 +326,7 @@ def test_a_flow_without_a_meaning_says_so() -> None:
 
         __slots__ = ()
 
-    from effactor_interpreters.fibers.synchronous import run_free
+    from effactor import run_free
 
     with pytest.raises(TypeError, match=r"Own is not a node of effactor\.flow"):
         run_free(Own().to_program(1))

@@ -27,20 +27,30 @@ from hypothesis import strategies as st
 from returns.result import Success
 from worlds import WORLDS
 
-from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
+    agent,
+    at_least,
+    broadcast,
+    first_success,
+    loop,
+    loop_with_state,
+    pure,
+    race,
+    zip_all,
+)
+from effactor.interpreters import explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorSystem
+    from effactor.interpreters import Simulation
 
 LIVE, QUEUED, _, SIMULATED, SIMULATED_OTHERWISE = WORLDS
 

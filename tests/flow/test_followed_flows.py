@@ -11,17 +11,24 @@ from hypothesis import given, settings
 from workers import Job, log
 from worlds import in_one_of_each
 
-from effactor.agents._system import AgentSystem
-from effactor.flow._concurrency import at_least, broadcast, race, zip_all
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop_with_state, pure
-from effactor.flow._nodes import Done
+from effactor.agents import AgentSystem
+from effactor.flow import (
+    Done,
+    Flow,
+    agent,
+    at_least,
+    broadcast,
+    loop_with_state,
+    pure,
+    race,
+    zip_all,
+)
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor.agents._events import TaskEvent
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
+    from effactor.agents import TaskEvent
 
 ENDS = {"task_completed", "task_failed", "task_cancelled"}
 

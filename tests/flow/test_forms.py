@@ -15,17 +15,24 @@ from effort import scaled
 from flows import Chunks, F, G, Slow, both, f, flows, g, is_even, step, told
 from hypothesis import given
 
-from effactor.agents._agent import AgentActor
-from effactor.flow import BadFlow
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop_with_state, pure
-from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
-from effactor.flow._serialization.names import Registry
-from effactor.flow._serialization.reading import from_dict
-from effactor.flow._serialization.schema import schema
-from effactor.flow._serialization.writing import to_dict
+from effactor import exponential, recurs, spaced
+from effactor.agents import AgentActor
+from effactor.flow import (
+    BadFlow,
+    Flow,
+    Registry,
+    agent,
+    from_dict,
+    from_json,
+    from_yaml,
+    loop_with_state,
+    pure,
+    schema,
+    to_dict,
+    to_json,
+    to_yaml,
+)
 from effactor.moa import moa_layer, moa_tree
-from effactor.schedules._basic import exponential, recurs, spaced
 
 NAMES = Registry(known)
 SCHEMA: Any = jsonschema.Draft202012Validator(schema(NAMES))

@@ -10,18 +10,25 @@ import pytest
 from workers import Job, check_ends, log, run
 
 from effactor.errors import Timeout
-from effactor.flow._concurrency import at_least, broadcast, first_success, race
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, pure
-from effactor.flow._nodes import Continue, Done
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
+    agent,
+    at_least,
+    broadcast,
+    first_success,
+    loop,
+    pure,
+    race,
+)
+from effactor.interpreters import Simulation, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 a = agent(Job("a"))
 one = agent(Job("one", 1))

@@ -10,12 +10,17 @@ import pytest
 from flows import F, G, both, f, flows, is_even, told
 from hypothesis import given
 
-from effactor.flow._concurrency import at_least, broadcast, zip_all
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, pure
-from effactor.flow._mermaid import to_mermaid
-from effactor.flow._serialization.json_yaml import from_yaml
-from effactor.flow._serialization.names import Registry
+from effactor.flow import (
+    Flow,
+    Registry,
+    agent,
+    at_least,
+    broadcast,
+    from_yaml,
+    pure,
+    to_mermaid,
+    zip_all,
+)
 
 NAMES = Registry(known)
 

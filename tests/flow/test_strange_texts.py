@@ -16,21 +16,21 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor._quoting import quoted
-from effactor.agents._agent import AgentActor
-from effactor.flow import BadFlow
-from effactor.flow._arguments import is_agent
-from effactor.flow._flow import Flow
-from effactor.flow._serialization.documents import is_list, is_mapping
-from effactor.flow._serialization.json_yaml import (
-    check_text,
+from effactor.agents import AgentActor
+from effactor.flow import (
+    BadFlow,
+    Flow,
+    Registry,
+    from_dict,
     from_json,
     from_yaml,
+    to_dict,
     to_json,
     to_yaml,
 )
-from effactor.flow._serialization.names import Registry
-from effactor.flow._serialization.reading import from_dict
-from effactor.flow._serialization.writing import to_dict
+from effactor.flow._arguments import is_agent
+from effactor.flow._serialization.documents import is_list, is_mapping
+from effactor.flow._serialization.json_yaml import check_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,10 +10,9 @@ import pytest
 import yaml
 from flows import F, G, f, g, is_even, onward, same
 
-from effactor import flow
-from effactor.flow._serialization.reading import from_dict
+from effactor import exponential, flow, recurs
+from effactor.flow import from_dict
 from effactor.flow._step_table import STEPS
-from effactor.schedules._basic import exponential, recurs
 
 GUIDE: Final = Path(__file__).parents[2] / "docs" / "agents" / "flows-as-yaml.md"
 ROWS: Final = re.findall(r"(?m)^\| `(.+)` \| `(.+)` \|$", GUIDE.read_text(encoding="utf-8"))

@@ -11,12 +11,8 @@ import anyio
 import pytest
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.programs._program import Program, pure
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import Actor, ActorSystem, MemoryMailbox, Program, handler, pool, pure
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 variable: contextvars.ContextVar[str] = contextvars.ContextVar("variable", default="unset")
 

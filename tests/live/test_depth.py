@@ -9,14 +9,8 @@ from typing import Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Task
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem, Message, handler
+from effactor.agents import AgentActor, AgentSystem, Task
 
 DEPTH = 200
 

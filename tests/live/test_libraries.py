@@ -7,9 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, handler
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine

@@ -12,24 +12,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_sleep, free_tell, handler
+from effactor.actors import CancellationToken
 from effactor.errors import AskTimeout
-from effactor.middleware._observing import LoggingMiddleware
-from effactor.programs._environment import free_sleep
-from effactor.programs._sending import free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor.middleware import LoggingMiddleware
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
 PROGRAM = """
 import asyncio
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor
+from effactor import handler
+from effactor import ActorSystem
 
 class Clerk(Actor[str]):
     @handler

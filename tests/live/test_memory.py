@@ -11,15 +11,19 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.programs._sending import free_ask, stash
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    SendOptions,
+    VirtualActorRegistry,
+    free_ask,
+    handler,
+    pool,
+)
+from effactor.actors import CancellationToken
+from effactor.programs import stash
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -10,15 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._virtual import RegistryStore, VirtualId
+from effactor import Actor, ActorSystem, RegistryStore, VirtualActorRegistry
+from effactor.actors import VirtualId
 from effactor.errors import EscapedEffect
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import Simulation, SQLiteRegistryStore, simulate
 from effactor_interpreters.runtime.virtual import sqlite
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -51,10 +47,10 @@ async def test_ids_of_a_process_that_died_are_known_to_the_next(tmp_path: Path) 
     path = tmp_path / "ids.db"
     program = """
 import asyncio, os, sys
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+from effactor import Actor
+from effactor import ActorSystem
+from effactor import VirtualActorRegistry
+from effactor.interpreters import SQLiteRegistryStore
 
 class Echo(Actor):
     def on_receive(self, message):

@@ -10,11 +10,9 @@ from typing import Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import Actor, ActorSystem, handler
 from effactor.errors import ActorStopped, EscapedEffect
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import simulate
 
 log: list[str] = []
 

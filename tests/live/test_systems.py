@@ -11,10 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterator

@@ -15,23 +15,26 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    Message,
+    VirtualActorRegistry,
+    handler,
+    pool,
+    pure,
+)
 from effactor.errors import ActorStopped, AskTimeout, EscapedEffect, MailboxFull
 from effactor.events import Started
-from effactor.programs._program import pure
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 PATIENCE = 20.0
 """Seconds until a test that hangs has failed."""

@@ -13,18 +13,24 @@ import pytest
 from common import Open
 from worlds import World, in_one_of_each, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Directive,
+    MemoryMailbox,
+    Message,
+    Middleware,
+    OneForOneStrategy,
+    Program,
+    fail,
+    free_ask,
+    free_spawn,
+    handler,
+)
+from effactor.actors import MiddlewareContext, Next
 from effactor.errors import AskTimeout, Deadlock, HandlerFailed, MessageDropped, Unhandled
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._program import Program, fail
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import stash, unstash_all
 
 
 @dataclass(frozen=True)

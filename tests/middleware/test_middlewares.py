@@ -12,25 +12,30 @@ import pytest
 from common import Open
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    Message,
+    Program,
+    SendOptions,
+    exponential,
+    free_ask,
+    gather,
+    handler,
+    recurs,
+    spaced,
+)
+from effactor.actors import CancellationToken
 from effactor.errors import AskCancelled, AskTimeout, MessageDropped, Unhandled
+from effactor.middleware import RateLimitMiddleware, RetryMiddleware
 from effactor.middleware._observing import (
     LoggingMiddleware,
     TimingMiddleware,
     _Counts,  # pyright: ignore[reportPrivateUsage]
 )
-from effactor.middleware._rate_limit import RateLimitMiddleware
-from effactor.middleware._retry import RetryMiddleware
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor.schedules._basic import exponential, recurs, spaced
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

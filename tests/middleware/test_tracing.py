@@ -15,17 +15,20 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Middleware,
+    SendOptions,
+    free_ask,
+    handler,
+    pool,
+)
 from effactor.errors import MessageDropped
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.system.event_stream import trace_messages
+from effactor.interpreters import trace_messages
+from effactor.programs import stash, unstash_all
 
 
 class Traced:

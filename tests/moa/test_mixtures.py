@@ -9,14 +9,12 @@ from typing import Any
 import pytest
 from worlds import in_one_world
 
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
+from effactor import ActorSystem
+from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import AskTimeout, BranchesFailed, Timeout
-from effactor.flow._concurrency import QuorumResult
-from effactor.flow._loops import agent, pure
+from effactor.flow import QuorumResult, agent, pure
+from effactor.interpreters import simulate
 from effactor.moa import Directed, LayerOutput, MoASystem, moa_layer, moa_tree
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.scenario.run import simulate
 
 
 class Says(AgentActor[Any, str]):

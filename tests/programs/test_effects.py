@@ -14,16 +14,21 @@ from returns.io import IOFailure, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing, Some
 from returns.result import Failure, Result, Success
 
+from effactor import (
+    Program,
+    Succeeded,
+    fail,
+    free_call,
+    from_result,
+    handle,
+    on,
+    perform,
+    pure,
+    run_free,
+)
 from effactor.errors import MissingAnswer, UnhandledEffect
-from effactor.programs._conversions import from_io_result, from_maybe, from_result
-from effactor.programs._effects import on, perform
-from effactor.programs._environment import free_call
-from effactor.programs._exits import Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._services import Needs, provide, service
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor.interpreters import dry_run
+from effactor.programs import Needs, from_io_result, from_maybe, provide, service
 
 
 @dataclass(frozen=True)

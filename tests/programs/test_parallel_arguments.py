@@ -10,12 +10,8 @@ from typing import Any
 
 import pytest
 
-from effactor.programs._at_least import at_least
-from effactor.programs._do import Do, program
-from effactor.programs._parallel import gather, traverse
-from effactor.programs._program import Program, pure
-from effactor.programs._race import first_success, race
-from effactor.programs._zip import zip_
+from effactor import Do, Program, at_least, gather, program, pure, race, traverse, zip_
+from effactor.programs import first_success
 
 # Wrong calls, and the type checkers need not say so again: tests/typing does.
 p: Any = pure(1)

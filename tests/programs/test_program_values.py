@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from effactor.programs._program import pure
+from effactor import pure
 
 
 class Pair(NamedTuple):

@@ -10,9 +10,8 @@ from typing import Any
 
 import pytest
 
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, pure
-from effactor.programs._resources import acquire_release, bracket, scoped
+from effactor import Do, Program, bracket, program, pure, scoped
+from effactor.programs import acquire_release
 
 # Wrong calls, and the type checkers need not say so again: tests/typing does.
 p: Any = pure(1)
@@ -77,7 +76,7 @@ def test_a_wrong_argument_is_a_type_error_when_the_program_is_made(
 
 
 def test_what_use_or_release_returns_must_be_a_program() -> None:
-    from effactor_interpreters.fibers.synchronous import run_free
+    from effactor import run_free
 
     for value in (
         bracket_any(p, lambda _: 3, function),

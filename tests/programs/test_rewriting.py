@@ -11,28 +11,38 @@ import pytest
 from common import Refused
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Effect,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    free_stop,
+    free_tell,
+    gather,
+    handle,
+    handler,
+    on,
+    perform,
+    program,
+    pure,
+    race,
+    run_free,
+    scoped,
+    traverse,
+)
 from effactor.errors import NoInterpreter, Timeout
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, on, perform
-from effactor.programs._environment import Call, Sleep, free_call, free_sleep
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._lifecycle import Stop, free_stop
-from effactor.programs._operation import Operation
-from effactor.programs._parallel import gather, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import acquire_release, scoped
-from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
-from effactor.streams._sources import stream_of
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.stepping import step
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import dry_run, step
+from effactor.programs import Ask, AskEphemeral, Call, Operation, Sleep, Stop, Tell, acquire_release
+from effactor.streams import stream_of
 
 
 @dataclass(frozen=True)

@@ -9,16 +9,25 @@ import pytest
 from common import log
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._lifecycle import free_lookup, free_spawn
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._resources import acquire_release, scoped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Program,
+    fail,
+    free_call,
+    free_lookup,
+    free_sleep,
+    free_spawn,
+    gather,
+    handler,
+    program,
+    pure,
+    scoped,
+)
+from effactor.programs import acquire_release, never
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 class Worker(Actor[str]):

@@ -19,28 +19,37 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import effactor
-from effactor.actors._ref import ActorRef
-from effactor.programs import Free
-from effactor.programs._catch import catch
-from effactor.programs._conversions import from_result
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import (
+from effactor import (
+    ActorRef,
+    Do,
+    Effect,
+    FailedWith,
+    Program,
+    Succeeded,
+    catch,
+    fail,
+    free_ask,
     free_call,
+    free_join,
     free_log,
+    free_lookup,
     free_now,
     free_random,
+    free_self,
     free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
     free_uuid,
+    from_result,
+    handle,
+    perform,
+    program,
+    pure,
+    run_free,
+    zip_,
 )
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._lifecycle import free_join, free_lookup, free_self, free_spawn, free_stop
-from effactor.programs._parallel import Quorum
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor.programs._zip import zip_
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor.programs import Free, Quorum
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -305,9 +314,9 @@ def test_the_facade_loads_only_what_is_asked_for() -> None:
 def test_a_system_without_redis_loads_nothing_of_it() -> None:
     script = """
 import asyncio, sys
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor.topics._topic import topic
+from effactor import Actor
+from effactor import ActorSystem
+from effactor.topics import topic
 
 class Echo(Actor[int]):
     def on_receive(self, message):

@@ -16,24 +16,34 @@ import pytest
 from common import log, run
 from worlds import World
 
-from effactor import programs
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    Message,
+    Program,
+    exponential,
+    fail,
+    free_ask,
+    free_call,
+    free_sleep,
+    handle,
+    handler,
+    perform,
+    program,
+    programs,
+    pure,
+    recurs,
+    run_free,
+    spaced,
+)
 from effactor.errors import Livelock
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._exits import Died
-from effactor.programs._handle import handle
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._retries import every
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
-from effactor.schedules._schedule import Schedule
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor.interpreters import dry_run
+from effactor.programs import every
+from effactor.schedules import Schedule, fixed
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,9 +9,8 @@ import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import ONE_OF_EACH, World
 
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
+from effactor.interpreters import RedisBroker, RedisModel
 
 Connect: TypeAlias = Callable[[], RedisBroker]
 """Returns a broker for one more process."""

@@ -10,11 +10,17 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from redis_servers import RedisServer, new_prefix
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    SendOptions,
+    free_ask,
+    free_lookup,
+    handler,
+)
+from effactor.actors import CancellationToken
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -27,10 +33,7 @@ from effactor.errors import (
     Unencodable,
     Unhandled,
 )
-from effactor.programs._lifecycle import free_lookup
-from effactor.programs._sending import free_ask
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import RedisBroker
 
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run

@@ -11,16 +11,10 @@ import pytest
 from redis_servers import RedisServer, VirtualTime
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry, handler
 from effactor.errors import ActorStopped, AskLost
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.remote.registry_store import RedisRegistryStore
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel, RedisRegistryStore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World

@@ -10,18 +10,20 @@ from unittest.mock import ANY
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    SendOptions,
+    VirtualActorRegistry,
+    free_tell,
+)
 from effactor.errors import AskLost, Deadlock, MailboxFull, Unencodable
-from effactor.middleware._retry import SkipRepeats
-from effactor.programs._sending import free_tell, stash
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import RedisMailbox, RedisModel, simulate
+from effactor.middleware import SkipRepeats
+from effactor.programs import stash
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run

@@ -18,15 +18,11 @@ from killed_worker import Worker, numbers, send
 from redis_servers import RedisServer, VirtualTime
 from worlds import ImpatientLoop
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry
 from effactor.errors import AskLost
-from effactor.topics._topic import Subscription
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.remote.registry_store import RedisRegistryStore
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.interpreters import RedisBroker, RedisMailbox, RedisRegistryStore
+from effactor.topics import Subscription
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator

@@ -14,7 +14,7 @@ from effactor.errors import ActorStopped
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run
 
-    from effactor.stream_agents._agents import StreamAgent
+    from effactor.stream_agents import StreamAgent
 
 
 class Add(faust.Record):

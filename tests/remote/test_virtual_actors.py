@@ -10,12 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.remote.registry_store import RedisRegistryStore
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor import Actor, ActorSystem, VirtualActorRegistry
+from effactor.interpreters import RedisBroker, RedisModel, RedisRegistryStore
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -102,7 +98,7 @@ def test_it_needs_a_broker_that_reaches_other_processes(world: World) -> None:
 
 def test_a_script_names_its_actors_as_those_who_import_it_do(tmp_path: Path) -> None:
     (tmp_path / "carts.py").write_text("""
-from effactor.actors._actor import Actor
+from effactor import Actor
 from effactor.actors._virtual import name_of
 
 class Cart(Actor[int]):

@@ -13,10 +13,23 @@ import pytest
 from common import Add, NoStock
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_join,
+    free_self,
+    free_stop,
+    free_tell,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import (
     ActorStopped,
     AskFailed,
@@ -26,11 +39,6 @@ from effactor.errors import (
     HandlerFailed,
     Unhandled,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_join, free_self, free_stop
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

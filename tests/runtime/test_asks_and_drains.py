@@ -15,12 +15,17 @@ from common import log, now
 from returns.result import Failure
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Middleware,
+    SendOptions,
+    free_ask,
+    handler,
+)
+from effactor.actors import CancellationToken, MiddlewareContext, Next
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -32,8 +37,6 @@ from effactor.errors import (
     NameTaken,
     Unhandled,
 )
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

@@ -10,14 +10,9 @@ from typing import Any
 import pytest
 from worlds import ImpatientLoop, World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, handler, pool
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.events import DeadLettered
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "plain": {},

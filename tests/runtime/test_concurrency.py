@@ -10,36 +10,46 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from common import Run, outcome, until
 
-from effactor import events
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message, Terminated
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterMessage,
+    Directive,
+    Do,
+    MemoryMailbox,
+    Message,
+    Middleware,
+    OneForOneStrategy,
+    SendOptions,
+    StopPolicy,
+    Terminated,
+    events,
+    free_ask,
+    free_sleep,
+    free_spawn,
+    free_watch,
+    gather,
+    handler,
+    pool,
+    program,
+    pure,
+)
+from effactor.actors import CancellationToken
 from effactor.actors._spawn_options import Props
-from effactor.actors._stopping import AfterMessage, StopPolicy
-from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor.errors import ActorStopped, AskCancelled, AskTimeout, Deadlock, MailboxFull
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_spawn, free_watch
-from effactor.programs._parallel import gather
-from effactor.programs._program import pure
-from effactor.programs._sending import become, free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
+from effactor.programs import become, stash, unstash_all
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Coroutine, Iterator
 
     from worlds import World
 
+    from effactor import Program
     from effactor.errors import AskFailed
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

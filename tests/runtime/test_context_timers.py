@@ -9,15 +9,11 @@ import pytest
 from common import Tick, log
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._context import Cancellable
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor.actors import Cancellable
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 START = [0.0]
 

@@ -10,17 +10,22 @@ import pytest
 from common import Refused
 from worlds import World, in_one_of_each, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Terminated
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    SendOptions,
+    Terminated,
+    free_ask,
+    free_sleep,
+    handler,
+    pure,
+)
 from effactor.errors import HandlerFailed, Unhandled
 from effactor.events import Started
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor.programs import stash, unstash_all
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

@@ -10,26 +10,28 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from common import Add, Refused, log
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_sleep,
+    gather,
+    handler,
+    race,
+)
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, HandlerFailed
-from effactor.programs._environment import free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, fail
-from effactor.programs._race import first_success, race
-from effactor.programs._sending import free_ask
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.stepping import step
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import dry_run, explore, simulate, step
+from effactor.programs import first_success
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

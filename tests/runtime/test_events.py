@@ -12,13 +12,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    MemoryMailbox,
+    Message,
+    Middleware,
+    free_ask,
+    free_tell,
+    handler,
+    pool,
+    program,
+)
 from effactor.errors import (
     ActorStopped,
     AskTimeout,
@@ -41,14 +48,10 @@ from effactor.events import (
     Stopped,
     SystemEvent,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._replies import free_ask_stream
-from effactor.programs._sending import free_ask, free_tell, schedule_once, stash, unstash_all
+from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import free_ask_stream, schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

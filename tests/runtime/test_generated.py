@@ -16,30 +16,44 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from worlds import Live
 
+from effactor import (
+    Actor,
+    ActorRef,
+    Died,
+    Do,
+    FailedWith,
+    Interrupted,
+    Message,
+    Program,
+    Succeeded,
+    bracket,
+    fail,
+    free_ask,
+    free_join,
+    free_lookup,
+    free_self,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+    race,
+    scoped,
+    traverse,
+    zip_,
+)
 from effactor import programs as ops
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._lifecycle import free_join, free_lookup, free_self, free_spawn, free_stop
-from effactor.programs._parallel import gather, never, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._sending import free_ask, free_tell
-from effactor.programs._zip import zip_
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.stepping import step
+from effactor.interpreters import dry_run, simulate, step
+from effactor.programs import Exit, acquire_release, never
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorSystem
+    from effactor.interpreters import Simulation
 
 
 class Empty(Exception):

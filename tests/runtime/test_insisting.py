@@ -11,14 +11,9 @@ import pytest
 from common import log
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
+from effactor import Actor, ActorSystem, Do, Message, SendOptions, free_call, handler, program
+from effactor.actors import CancellationToken
 from effactor.errors import ActorStopped, AskCancelled
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

@@ -11,12 +11,26 @@ import pytest
 from common import log
 from worlds import ImpatientLoop, World, in_one_world
 
-from effactor import events
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor import (
+    Actor,
+    ActorSystem,
+    Directive,
+    Do,
+    MemoryMailbox,
+    Message,
+    OneForOneStrategy,
+    events,
+    free_ask,
+    free_join,
+    free_log,
+    free_lookup,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    handler,
+    program,
+)
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -26,11 +40,7 @@ from effactor.errors import (
     NameTaken,
     Timeout,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_log, free_sleep
-from effactor.programs._lifecycle import free_join, free_lookup, free_spawn, free_stop
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)

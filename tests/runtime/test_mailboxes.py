@@ -12,30 +12,31 @@ import pytest
 from common import Open
 from worlds import ImpatientLoop, World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import (
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
     FastMailbox,
-    Full,
-    Inbox,
     Mailbox,
     MemoryMailbox,
-    Queued,
+    Message,
+    Program,
+    SendOptions,
     ThreadedMailbox,
+    free_ask,
+    free_sleep,
+    free_spawn,
+    free_tell,
+    gather,
+    handler,
+    pool,
+    race,
 )
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef, binding_of
+from effactor.actors import Full, Inbox, Queued
+from effactor.actors._ref import binding_of
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, MailboxFull, MessageDropped
 from effactor.events import DeadLettered
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell, schedule_once, stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -12,16 +12,11 @@ import pytest
 from common import Refused, log
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import RestForOneStrategy
+from effactor import Actor, ActorRef, ActorSystem, Message, handler
+from effactor.actors import RestForOneStrategy
 from effactor.errors import ActorNotFound, ActorStopped, AskTimeout, Deadlock, NameTaken
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)

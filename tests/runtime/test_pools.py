@@ -9,27 +9,34 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from common import outcome, until
 
-from effactor import events
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, AfterMessage, StopPolicy
-from effactor.actors._supervision import AllForOneStrategy, Directive, OneForOneStrategy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
+    AfterMessage,
+    AllForOneStrategy,
+    Directive,
+    MemoryMailbox,
+    Message,
+    OneForOneStrategy,
+    SendOptions,
+    StopPolicy,
+    events,
+    free_spawn,
+    handler,
+    pool,
+)
 from effactor.errors import ActorNotFound, ActorStopped, Deadlock, MailboxFull
-from effactor.programs._lifecycle import free_spawn
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
     from worlds import World
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -19,19 +19,23 @@ import pytest
 from worlds import World
 
 import effactor
-from effactor import events
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Program,
+    SendOptions,
+    Succeeded,
+    events,
+    free_ask,
+    free_tell,
+    handler,
+    pure,
+    run_free,
+)
 from effactor.errors import ActorStopped
-from effactor.programs._exits import Succeeded
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import dry_run
 
 
 @dataclass(frozen=True)

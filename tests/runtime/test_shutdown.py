@@ -12,21 +12,23 @@ from common import now
 from returns.result import Failure
 from worlds import ImpatientLoop, World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware
-from effactor.actors._ref import ActorRef
-from effactor.actors._spawn_options import SpawnOptions
-from effactor.actors._stopping import ShutdownMode, When
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Middleware,
+    VirtualActorRegistry,
+    free_ask,
+    free_call,
+    free_sleep,
+    handler,
+)
+from effactor.actors import ShutdownMode, SpawnOptions, When
 from effactor.errors import ActorStopped, HandlerFailed, NameTaken, Unhandled
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._sending import free_ask, stash
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import stash
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 

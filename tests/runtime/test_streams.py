@@ -11,14 +11,25 @@ import pytest
 from common import Run
 from returns.maybe import Nothing, Some
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._middleware import Middleware
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    MemoryMailbox,
+    Message,
+    Middleware,
+    SendOptions,
+    free_ask,
+    free_sleep,
+    gather,
+    handler,
+    pool,
+    program,
+    race,
+    scoped,
+)
+from effactor.actors import CancellationToken
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -29,18 +40,9 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._race import race
-from effactor.programs._replies import free_ask_stream
-from effactor.programs._resources import scoped
-from effactor.programs._sending import free_ask
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.programs import free_ask_stream
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -13,34 +13,34 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import pytest
 from common import log
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._supervision import (
+from effactor import (
+    Actor,
     AllForOneStrategy,
     Directive,
+    Do,
+    MemoryMailbox,
+    Message,
     OneForOneStrategy,
-    RestForOneStrategy,
-    SupervisorStrategy,
+    exponential,
+    free_sleep,
+    handler,
+    pool,
+    program,
+    recurs,
+    spaced,
 )
+from effactor.actors import RestForOneStrategy, SupervisorStrategy
 from effactor.errors import ActorNotFound, ActorStopped, AskTimeout, HandlerFailed
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.schedules._basic import exponential, recurs, spaced
+from effactor.interpreters import explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
     from worlds import World
 
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorRef, ActorSystem
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -11,19 +11,23 @@ import pytest
 from common import Tick, log
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_self
-from effactor.programs._program import Program
-from effactor.programs._sending import CancelTimer, ScheduleOnce, Timer, free_tell, schedule_once
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    free_self,
+    free_sleep,
+    free_tell,
+    handler,
+    program,
+)
+from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import Timer, schedule_once
+from effactor.programs._sending import CancelTimer, ScheduleOnce
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 
 @dataclass(frozen=True)

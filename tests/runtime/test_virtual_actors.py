@@ -13,21 +13,34 @@ import pytest
 from returns.maybe import Some
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, StopMode, StopPolicy
-from effactor.actors._supervision import (
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
     AllForOneStrategy,
     Directive,
+    Do,
+    FailedWith,
+    MemoryMailbox,
+    Message,
     OneForOneStrategy,
+    RegistryStore,
+    SendOptions,
+    StopMode,
+    StopPolicy,
+    VirtualActorRegistry,
+    handler,
+    program,
+    spaced,
+)
+from effactor.actors import (
+    CancellationToken,
+    MemoryRegistryStore,
     RestForOneStrategy,
     SupervisorStrategy,
+    VirtualId,
 )
-from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId
 from effactor.errors import (
     ActorStopped,
     AskCancelled,
@@ -36,17 +49,13 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._exits import FailedWith
-from effactor.programs._sending import stash
-from effactor.schedules._basic import spaced
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.programs import stash
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
 
-    from effactor.actors._ref import StopManner
+    from effactor.actors import StopManner
 
 
 log: list[Any] = []

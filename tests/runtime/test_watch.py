@@ -10,28 +10,27 @@ from typing import Any
 import pytest
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Terminated
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import Directive, OneForOneStrategy
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import (
-    Unwatch,
-    Watch,
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Directive,
+    Do,
+    Message,
+    OneForOneStrategy,
+    Program,
+    Terminated,
+    free_ask,
     free_join,
+    free_sleep,
     free_spawn,
     free_unwatch,
     free_watch,
+    handler,
+    program,
 )
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, stash, unstash_all
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.programs import Unwatch, Watch, stash, unstash_all
 
 heard: list[Any] = []
 

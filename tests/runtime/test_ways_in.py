@@ -10,15 +10,18 @@ import pytest
 from common import log
 from worlds import World, in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import StopMode, StopPolicy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    MemoryMailbox,
+    Message,
+    StopMode,
+    StopPolicy,
+    free_ask,
+    handler,
+)
 from effactor.errors import ActorNotFound, ActorStopped
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

@@ -14,17 +14,21 @@ import pytest
 from common import log, now
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    Program,
+    SendOptions,
+    free_ask,
+    free_call,
+    free_sleep,
+    handler,
+    race,
+)
+from effactor.actors import CancellationToken
 from effactor.errors import ActorStopped, AskCancelled, AskTimeout, Deadlock, HandlerFailed
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import Program
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True)

@@ -11,12 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor import programs
-from effactor.programs._environment import free_call
-from effactor.programs._program import Program, fail
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
-from effactor.schedules._schedule import Schedule
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor import Program, exponential, fail, free_call, programs, recurs, run_free, spaced
+from effactor.schedules import Schedule, fixed
 
 AnySchedule: TypeAlias = Schedule[Any]
 

@@ -13,8 +13,9 @@ from typing import Any
 
 import pytest
 
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
-from effactor.schedules._schedule import Decision, Schedule
+from effactor import exponential, recurs, spaced
+from effactor.schedules import Schedule, fixed
+from effactor.schedules._schedule import Decision
 
 
 def is_busy(failure: str) -> bool:

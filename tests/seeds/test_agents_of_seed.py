@@ -10,9 +10,7 @@ from foreign_code import blocks, run, run_awaiting
 
 import effactor
 import effactor.agents
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Task
+from effactor.agents import AgentActor, AgentSystem, Task
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

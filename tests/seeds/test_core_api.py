@@ -12,13 +12,23 @@ from worlds import World
 
 import effactor
 import effactor.agents
-from effactor.actors._actor import Actor
-from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, ThreadedMailbox
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, AfterMessage, StopMode, StopPolicy
-from effactor.actors._supervision import AllForOneStrategy, OneForOneStrategy, SupervisorStrategy
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
+    AfterMessage,
+    AllForOneStrategy,
+    FastMailbox,
+    Mailbox,
+    MemoryMailbox,
+    Middleware,
+    OneForOneStrategy,
+    StopMode,
+    StopPolicy,
+    ThreadedMailbox,
+)
+from effactor.actors import MiddlewareContext, Next, SupervisorStrategy
 
 _TABLE = Path(__file__).with_name("core_api.txt").read_text(encoding="utf-8")
 ROWS = re.findall(r"^\| (?!Class)(\w+) \| (.*) \|$", _TABLE, re.MULTILINE)

@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from foreign_code import blocks, imported_from_here, run_awaiting
 
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
-from effactor.flow._concurrency import QuorumResult
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
+from effactor.agents import AgentActor, AgentSystem
+from effactor.flow import QuorumResult
 
 if TYPE_CHECKING:
     import pytest

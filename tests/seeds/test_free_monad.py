@@ -8,10 +8,8 @@ from typing import Any
 from foreign_code import blocks, run_awaiting
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem
+from effactor.interpreters import dry_run
 
 (CODE,) = blocks(Path(__file__).with_name("free_monad.txt"))
 

@@ -11,9 +11,7 @@ from typing import Any
 import pytest
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._middleware import Middleware
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem, Middleware
 
 (CODE,) = re.findall(
     r"^```python\n(.*?)^```$",

@@ -10,8 +10,7 @@ from typing import Any
 
 from foreign_code import blocks
 
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem
 
 (CODE,) = blocks(Path(__file__).with_name("paths.txt"))
 

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any
 import redis.asyncio
 from foreign_code import blocks, run_awaiting
 
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorSystem
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

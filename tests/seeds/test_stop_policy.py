@@ -12,10 +12,8 @@ from typing import Any
 import pytest
 
 import effactor
-from effactor.actors._actor import Actor
-from effactor.actors._stopping import AfterMessage, StopMode, StopPolicy
+from effactor import Actor, ActorSystem, AfterMessage, StopMode, StopPolicy
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 POLICIES, TELL = FENCE.findall(

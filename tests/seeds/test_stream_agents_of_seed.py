@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from redis_servers import RedisServer
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 NAMES = ("agent", "send_to_agent", "noagents", "groupby")
 PROGRAMS = blocks(Path(__file__).with_name("stream_agents.txt"))

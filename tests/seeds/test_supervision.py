@@ -8,10 +8,8 @@ from typing import Any
 import pytest
 from foreign_code import blocks, run_awaiting
 
-from effactor.actors._actor import Actor
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor import Actor, ActorSystem, Directive, OneForOneStrategy
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 (CODE,) = blocks(Path(__file__).with_name("supervision.txt"))
 

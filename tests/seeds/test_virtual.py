@@ -8,7 +8,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
 
 _PAGE = Path(__file__).with_name("virtual.txt").read_text(encoding="utf-8")
 CODE = re.findall(r"^```python\n(.*?)^```$", _PAGE, re.DOTALL | re.MULTILINE)

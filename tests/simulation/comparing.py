@@ -20,13 +20,12 @@ from simulation.generated import generated
 from simulation.generated_sharing import sharing
 from simulation.generated_tasks import tasks
 
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 PROBES = 3
 KINDS: dict[str, Any] = {"programs": generated, "tasks": tasks, "sharing": sharing}

@@ -8,26 +8,38 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message, Terminated
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    Program,
+    Terminated,
+    free_ask,
+    free_call,
+    free_join,
+    free_log,
+    free_now,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    free_unwatch,
+    free_watch,
+    gather,
+    handler,
+    pool,
+    program,
+    pure,
+    race,
+)
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import ActorNotFound
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_log, free_now, free_sleep
-from effactor.programs._lifecycle import free_join, free_spawn, free_stop, free_unwatch, free_watch
-from effactor.programs._parallel import gather
-from effactor.programs._program import Program, pure
-from effactor.programs._race import race
-from effactor.programs._sending import Timer, free_ask, free_tell, schedule_once, stash, unstash_all
+from effactor.programs import Timer, schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -6,13 +6,12 @@ import asyncio
 import random
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import Actor, handler
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 Script: TypeAlias = list[tuple[str, int]]
 

@@ -11,8 +11,8 @@ from simulation.generated import Add, Double, Nap, Node
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorRef
+    from effactor.interpreters import Simulation
 
     Operation: TypeAlias = Callable[[list[ActorRef[Any]]], Awaitable[object]]
 

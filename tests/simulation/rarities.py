@@ -17,12 +17,12 @@ from simulation.generated import generated
 
 from benchmarks.actorbugs.shrinking import AIM, Shrunk, by_result, share, shrunk
 from effactor.errors import Violation
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 def rare(seed: int) -> Callable[[Simulation], None] | None:

@@ -19,9 +19,7 @@ from benchmarks.actorbugs.shrinking import Shrunk
 from benchmarks.actorbugs.tables import by_program, by_strategy
 from benchmarks.actorbugs.timeouts import Outdated
 from effactor.errors import ActorStopped
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import explore, replay, simulate
 
 
 def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:

@@ -7,21 +7,15 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add, Get, Set
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, free_ask, free_log, free_tell, program
 from effactor.errors import BadToken, NonDeterminism, Violation
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_log
-from effactor.programs._sending import free_ask, free_tell
+from effactor.interpreters import Faults, explore, replay
 from effactor_interpreters.simulation.choices.token import decode
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 def buys(edit: str, account: ActorRef[Any], journal: ActorRef[Any], *, by_tell: bool) -> Any:

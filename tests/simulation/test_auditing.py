@@ -12,15 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import Actor, Do, free_ask, free_tell, handler, program
 from effactor.errors import NonDeterminism, Violation
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask, free_tell
+from effactor.interpreters import Simulation, explore
 from effactor_interpreters.simulation.exploration import trials
-from effactor_interpreters.simulation.exploration.explore import explore
 from effactor_interpreters.simulation.exploration.trials import ADDRESS, CHANCE, CLOCK, KEPT, ORDER
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -250,8 +246,8 @@ _ELSEWHERE = """
 import sys
 sys.path[:0] = {path!r}
 from simulation.test_auditing import depends_on_the_hash_seed
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import explore
+from effactor.interpreters import simulate
 verdict = explore(depends_on_the_hash_seed, 60, strategy="random", audit=1)
 print(verdict.ok, simulate(depends_on_the_hash_seed).digest)
 """

@@ -27,15 +27,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from simulation import time_by_name as by_name
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import Actor, free_ask, handler, pure
 from effactor.errors import Deadlock, EscapedEffect
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.sandbox import blocking
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable

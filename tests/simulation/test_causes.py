@@ -11,16 +11,9 @@ import anyio
 import pytest
 from common import Get, Put
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handler, program
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_stop
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import Failure, explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Failure, Faults, Simulation, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable

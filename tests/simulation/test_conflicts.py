@@ -12,14 +12,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.actorbugs import atomicity
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.reports.accesses import Accesses
-from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 def conflict(scenario: Callable[[Simulation], Any]) -> str:

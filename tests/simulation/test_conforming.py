@@ -14,29 +14,32 @@ from common import Get, Put
 from conformance.conform import NotConforming, conform
 from conformance.recording import LiveRecording, Occurrence, record
 
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    MemoryMailbox,
+    Message,
+    OneForOneStrategy,
+    SendOptions,
+    Terminated,
+    free_ask,
+    free_sleep,
+    free_spawn,
+    free_tell,
+    gather,
+    handler,
+    pool,
+    program,
+    race,
+)
 from effactor._quoting import quoted
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message, Terminated
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
-from effactor.actors._supervision import OneForOneStrategy
 from effactor.errors import AskFailed, AskTimeout
-from effactor.faults._budget import Faults
-from effactor.faults._plan import drop
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._parallel import gather
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell
+from effactor.faults import drop
+from effactor.interpreters import Faults, Simulation, replay, simulate
 from effactor_interpreters.live.world import LiveWorld
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -5,28 +5,29 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    free_ask,
+    free_sleep,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+)
+from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import AskFailed, Deadlock
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import Program
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -10,15 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.exploration.explore import Failure, explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Failure, Simulation, explore
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -14,15 +14,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import races
 
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import Simulation, explore, replay
 from effactor_interpreters.simulation.exploration.processes import _merged, _Part  # pyright: ignore[reportPrivateUsage]
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.exploration.explore import Verdict
+    from effactor.interpreters import Verdict
 
 
 def told(verdict: Verdict) -> tuple[Any, ...]:

@@ -12,19 +12,22 @@ from common import Put
 from conformance.conform import NotConforming, conform
 from conformance.recording import record
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    free_ask,
+    free_call,
+    free_sleep,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import AskTimeout, Livelock
 from effactor.events import SystemEvent
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

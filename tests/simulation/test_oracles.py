@@ -11,25 +11,29 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Message,
+    free_ask,
+    free_join,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    handler,
+    program,
+)
 from effactor.consistency import models
 from effactor.errors import Violation
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_join, free_spawn, free_stop
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.testing.worlds import worlds
+from effactor.interpreters import explore, replay, simulate
+from effactor.testing import worlds
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -11,21 +11,28 @@ from common import Add
 from counted_calls import calls_in
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Program,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    handler,
+    program,
+    pure,
+    race,
+    traverse,
+)
 from effactor.errors import AskTimeout
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_now, free_sleep
-from effactor.programs._lifecycle import free_spawn, free_stop
-from effactor.programs._parallel import traverse
-from effactor.programs._program import Program, pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell
-from effactor.topics._operations import free_publish, free_subscribe
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
+from effactor.topics import Subscription, free_publish, free_subscribe, topic
 from effactor_interpreters.simulation.footprints.footprint import Footprint, Step
 from effactor_interpreters.simulation.strategies import dpor
 from effactor_interpreters.simulation.strategies.races import HappensBefore
@@ -33,7 +40,7 @@ from effactor_interpreters.simulation.strategies.races import HappensBefore
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 class Log(Actor[Add]):

@@ -8,22 +8,14 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.consistency import models
-from effactor.coordination._deferred import Deferred
+from effactor.coordination import Deferred
 from effactor.errors import Deadlock, Livelock, Violation
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import Faults, explore, simulate
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 MODES: tuple[Literal["async", "latency"], ...] = ("async", "latency")
 

@@ -12,20 +12,16 @@ from simulation.rarities import measured, rare
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
 from benchmarks.actorbugs.shrinking import share
+from effactor import Do, free_sleep, free_tell, gather, program
 from effactor.errors import Deadlock, Livelock, Violation
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import buggify, free_sleep
-from effactor.programs._parallel import gather
-from effactor.programs._sending import free_tell
+from effactor.interpreters import Faults, explore, replay
+from effactor.programs import buggify
 from effactor_interpreters.simulation.exploration import trials
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.shrinking import shrink as shrinking
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorRef
+    from effactor.interpreters import Simulation
 
 
 @pytest.mark.slow

@@ -9,20 +9,16 @@ from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox, Order, Overflow
-from effactor.actors._message import Message
+from effactor import Actor, MemoryMailbox, Message, SendOptions, free_ask, free_tell, handler
+from effactor.actors import CancellationToken, Order, Overflow
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, MailboxFull, MessageDropped
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._ref import ActorRef, StopManner
+    from effactor import ActorRef
+    from effactor.actors import StopManner
 
 PRODUCERS = 3
 MESSAGES = 4

@@ -8,24 +8,28 @@ from typing import Any
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    FailedWith,
+    Message,
+    Program,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    free_tell,
+    gather,
+    handler,
+    program,
+    pure,
+    race,
+    zip_,
+)
 from effactor.errors import ActorStopped, AskFailed, Deadlock
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_now, free_sleep
-from effactor.programs._exits import FailedWith
-from effactor.programs._fork import Fiber
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell
-from effactor.programs._zip import zip_
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, replay, simulate
+from effactor.programs import Fiber, never
 
 
 @dataclass(frozen=True)

@@ -20,10 +20,24 @@ from zlib import crc32
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    free_ask,
+    free_call,
+    free_now,
+    free_random,
+    free_sleep,
+    free_tell,
+    free_uuid,
+    handler,
+    program,
+    pure,
+    race,
+)
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -36,16 +50,7 @@ from effactor.errors import (
     NonDeterminism,
     Violation,
 )
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_now, free_random, free_sleep, free_uuid
-from effactor.programs._program import pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable
@@ -196,8 +201,8 @@ spec = importlib.util.spec_from_file_location("scenarios", {file!r})
 module = importlib.util.module_from_spec(spec)
 sys.modules["scenarios"] = module
 spec.loader.exec_module(module)
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import replay
+from effactor.interpreters import simulate
 for seed in range(5):
     run = simulate(module.entropic, seed=seed)
     print(run.digest, run.token, replay(module.entropic, run.token).digest)

@@ -11,19 +11,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from races import Counter, Get, Set
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.coordination._semaphore import Semaphore
+from effactor import Actor, free_ask, free_sleep, free_stop, free_tell, handler, pure, race
+from effactor.coordination import Semaphore
 from effactor.errors import Deadlock, Livelock
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_stop
-from effactor.programs._program import pure
-from effactor.programs._race import race
-from effactor.programs._sending import free_ask, free_tell
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -13,26 +13,31 @@ from simulation.comparing import Comparison
 from simulation.generated import Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.coordination._queue import Queue
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now, free_sleep
-from effactor.programs._lifecycle import free_join, free_stop
-from effactor.programs._program import Program
-from effactor.programs._race import race
-from effactor.programs._retries import every
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    Program,
+    free_ask,
+    free_join,
+    free_now,
+    free_sleep,
+    free_stop,
+    free_tell,
+    handler,
+    program,
+    race,
+)
+from effactor.coordination import Queue
+from effactor.interpreters import explore, replay
+from effactor.programs import every
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 SAMPLING = ("random", "pos", "pct", "pct(2)", "portfolio")
 ALL = (*SAMPLING, "deviations", "deviations(3)", "exhaustive", "dpor")

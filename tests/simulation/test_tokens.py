@@ -14,25 +14,19 @@ from faults.programs import Account, Add, Get, Set, moving
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import BadToken, EffactorError, NonDeterminism, Violation
-from effactor.faults._budget import Faults
+from effactor.faults import crash
 from effactor.faults._fault import RECORDED
-from effactor.faults._plan import crash
-from effactor.programs._do import Do, program
-from effactor.programs._sending import free_ask, free_tell
+from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.choices.script import Deviation, Place, RecordedFault, Script
 from effactor_interpreters.simulation.choices.token import PREFIX, Recording, decode
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.faults import injection
-from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @program

@@ -9,21 +9,16 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from effactor import Actor, Directive, MemoryMailbox, Message, OneForOneStrategy, handler
 from effactor import faults as planned
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._supervision import Directive, OneForOneStrategy, SupervisorStrategy
+from effactor.actors import SupervisorStrategy
 from effactor.errors import MessageChanged, Unhandled
-from effactor.faults._budget import Faults
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import Faults, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 class NoMoney(Exception):

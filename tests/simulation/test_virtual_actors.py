@@ -11,17 +11,19 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
 
-from effactor.actors._actor import Actor
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, StopPolicy
-from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId
+from effactor import (
+    Actor,
+    ActorRef,
+    AfterIdle,
+    MemoryMailbox,
+    RegistryStore,
+    StopPolicy,
+    VirtualActorRegistry,
+)
+from effactor.actors import MemoryRegistryStore, VirtualId
 from effactor.errors import ActorStopped
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,18 +9,15 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 import pytest
 
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._windows import hopping, tumbling
-from effactor.topics._topic import topic
+from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
+from effactor.topics import topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 
 class Transfer(Record):

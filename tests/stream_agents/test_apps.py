@@ -8,21 +8,17 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from effactor.errors import ActorStopped
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._sources import every, stream_of
-from effactor.topics._codecs import Codec
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.runtime.stream_sources.channel import Channel
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import Channel, MemoryBroker, simulate
+from effactor.stream_agents import App, Record, StreamT
+from effactor.streams import every, stream_of
+from effactor.topics import Codec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 
 class Word(Record):

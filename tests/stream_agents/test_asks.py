@@ -9,23 +9,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import in_one_of_each
 
+from effactor import free_call
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
-from effactor.programs._environment import free_call
-from effactor.stream_agents._app import App
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT
 from effactor.stream_agents._replies import Envelope
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._sources import every, stream_of
-from effactor.topics._codecs import Encoded
-from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor.streams import every, stream_of
+from effactor.topics import Encoded
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from worlds import World
 
-    from effactor.programs._program import Program
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem, Program
 
 
 class Add(Record):

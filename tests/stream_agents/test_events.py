@@ -8,19 +8,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pytest
 
 from effactor.errors import MessageDropped
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import Event, StreamT
-from effactor.stream_agents._topics import Record
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import MemoryBroker, explore
+from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import ActorSystem
+    from effactor.interpreters import Simulation
 
 
 class Transfer(Record):

@@ -7,20 +7,18 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import pure
-from effactor.streams._sources import received, stream_of
-from effactor.streams._stream import Stream
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor import ActorSystem, free_call, free_sleep, pure
+from effactor.interpreters import MemoryBroker
+from effactor.streams import Stream, received, stream_of
+from effactor.topics import Subscription, topic
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from worlds import World
 
-    from effactor.programs._program import Program
+    from effactor import Program
 
     Pipeline = Callable[[Stream[int]], Stream[Any]]
 

@@ -12,17 +12,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
+from effactor.streams import every, received, stream_of
 from effactor.streams._joins import Pairs
-from effactor.streams._sources import every, received, stream_of
-from effactor.topics._topic import topic
+from effactor.topics import topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
 
     from worlds import World
 
+    from effactor import ActorSystem
     from effactor.streams._joins import How
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

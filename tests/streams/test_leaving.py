@@ -8,20 +8,17 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 from watched_sources import Watched
 
+from effactor import ActorSystem, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import fail, pure
-from effactor.streams._sources import every, stream_of
-from effactor.streams._stream import Stream
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
+from effactor.streams import Stream, every, stream_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from worlds import World
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 def no_key(_: int) -> int:

@@ -11,27 +11,19 @@ import pytest
 from watched_sources import Watched
 from worlds import Live, in_one_of_each, in_one_world
 
-from effactor import streams
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.agents._agent import AgentActor
-from effactor.agents._system import AgentSystem
+from effactor import Actor, ActorSystem, Message, free_call, free_sleep, handler, pure, streams
+from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import ChannelClosed, ChannelFull
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import pure
-from effactor.streams._sources import every, received, replies, stream_of
-from effactor.streams._stream import Stream
-from effactor.topics._topic import topic
-from effactor_interpreters.runtime.stream_sources.channel import Channel
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import Channel
+from effactor.streams import Stream, every, received, replies, stream_of
+from effactor.topics import topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from worlds import World
 
-    from effactor.programs._program import Program
+    from effactor import Program
 
 
 prices = topic("prices", int)

@@ -14,10 +14,8 @@ from hypothesis import strategies as st
 from watched_sources import Watched
 from worlds import in_all
 
-from effactor.programs._environment import free_call, free_sleep
-from effactor.programs._program import pure
-from effactor.streams._sources import stream_of
-from effactor.streams._stream import Stream
+from effactor import free_call, free_sleep, pure
+from effactor.streams import Stream, stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -26,7 +24,7 @@ if TYPE_CHECKING:
 
     Function = Callable[[int], Stream[Any]]
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 numbers = st.lists(st.integers(0, 9), max_size=8)
 

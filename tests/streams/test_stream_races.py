@@ -7,17 +7,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
+from effactor import free_sleep, pure
 from effactor.errors import Timeout
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import pure
-from effactor.streams._sources import received, stream_of
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.runtime.stream_sources.channel import Channel
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import Channel, explore
+from effactor.streams import received, stream_of
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor import Program
+    from effactor.interpreters import Simulation
 
 numbers: Final = topic("numbers", int, key=str, partitions=2)
 

@@ -8,18 +8,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from effactor.programs._environment import free_log
-from effactor.programs._exits import Succeeded
-from effactor.programs._program import pure
-from effactor.streams._sources import every, received, stream_of
-from effactor.streams._stream import Stream
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.dry_run.interpreter import dry_run
+from effactor import Succeeded, free_log, pure
+from effactor.interpreters import dry_run
+from effactor.streams import Stream, every, received, stream_of
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterator
 
-    from effactor.programs._program import Program
+    from effactor import Program
 
 prices: Final = topic("prices", int)
 group: Final = Subscription(prices, group="audit")

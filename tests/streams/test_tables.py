@@ -12,23 +12,22 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
-from effactor.stream_agents._app import App
+from effactor import ActorSystem
+from effactor.interpreters import MemoryBroker, explore
+from effactor.stream_agents import App, hopping, tumbling
 from effactor.stream_agents._changes import Changes
 from effactor.stream_agents._tables import Tables
 from effactor.streams._joins import Both
-from effactor.streams._windows import hopping, tumbling
-from effactor.topics._topic import topic
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor.topics import topic
+from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.system import System
-from effactor_interpreters.simulation.exploration.explore import explore
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from worlds import World
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

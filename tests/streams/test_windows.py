@@ -10,7 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.streams._windows import hopping, moment, tumbling
+from effactor.stream_agents import hopping, tumbling
+from effactor.streams._windows import moment
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._environment import Sleep
-from effactor.programs._exits import Exit
-from effactor.programs._program import Program
-from effactor_interpreters.fibers.stepping import step
-from effactor_interpreters.fibers.synchronous import run_free
+from effactor import Program, run_free
+from effactor.interpreters import step
+from effactor.programs import Exit, Sleep
 
 if TYPE_CHECKING:
-    from effactor_interpreters.fibers.stepping import Request
+    from effactor.interpreters import Request
 
 
 def virtual(program: Program[Any, Any]) -> Exit[Any, Any]:

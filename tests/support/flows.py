@@ -17,25 +17,29 @@ from zlib import crc32
 
 from hypothesis import strategies as st
 
-from effactor.agents._agent import AgentActor
-from effactor.flow._concurrency import (
+from effactor import free_sleep
+from effactor import pure as answering
+from effactor.agents import AgentActor
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
     QuorumResult,
+    agent,
     at_least,
     broadcast,
     first_success,
+    loop,
+    loop_with_state,
+    pure,
     race,
     zip_all,
 )
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import pure as answering
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._program import Program
+    from effactor import Program
 
 AnyFlow = Flow[Any, Any]
 _QUORUM: Any = QuorumResult  # to a checker its answers would have no known type

@@ -6,9 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
 
-from effactor.consistency import models
-from effactor.consistency._history import History, Outcome, RecordedOperation
-from effactor.consistency._model import Model
+from effactor.consistency import History, Model, RecordedOperation, models
+from effactor.consistency._history import Outcome
 from effactor.consistency.models import (
     Add,
     CompareAndSet,

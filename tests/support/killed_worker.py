@@ -5,14 +5,9 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.remote.registry_store import RedisRegistryStore
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry
+from effactor.interpreters import RedisBroker, RedisMailbox, RedisRegistryStore
+from effactor.topics import Subscription, topic
 
 numbers = topic("numbers", int)
 

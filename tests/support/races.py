@@ -7,17 +7,11 @@ import signal
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_random, handler, program
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_random
-from effactor.programs._sending import free_ask
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -7,8 +7,8 @@ import pytest
 
 HANGS = """
 import asyncio
-from effactor.actors._actor import Actor
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor
+from effactor import ActorSystem
 from worlds import WORLDS
 
 class Silent(Actor):

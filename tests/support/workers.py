@@ -8,14 +8,14 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from effactor.agents._agent import AgentActor
+from effactor.agents import AgentActor
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor.flow._flow import Flow
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
+    from effactor.flow import Flow
 
 log: list[str] = []
 """What workers have done, in order; `run` begins with it empty."""

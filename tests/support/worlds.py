@@ -18,15 +18,16 @@ import hanging
 import pytest
 from typing_extensions import TypeVar
 
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor import ActorSystem
+from effactor.interpreters import simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from _pytest.mark import ParameterSet
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 
 _LOOK: Final = 1e-6

@@ -413,7 +413,7 @@ def test_what_is_no_token_is_told_and_does_not_stop_the_test(
 
 def test_a_token_of_another_time_mode_is_not_held_against_the_test(session: Session) -> None:
     body = """
-from effactor.programs._sending import free_ask
+from effactor import free_ask
 from races import Get
 @pytest.mark.explore(time="async")
 def test_waits(sim):
@@ -432,7 +432,7 @@ def test_waits(sim):
 
 SOMETIMES = """
 from hypothesis import given, settings
-from effactor_interpreters.testing.worlds import worlds
+from effactor.testing import worlds
 
 @pytest.mark.explore(schedules=20)
 @pytest.mark.parametrize("k", [1, 2, 3, 4])
@@ -517,8 +517,8 @@ def test_a_kept_token_with_a_fault_that_is_permitted_no_more_is_not_replayed(
     session: Session, pytester: pytest.Pytester
 ) -> None:
     test = """
-from effactor.programs._sending import free_tell
-from effactor.faults._budget import Faults
+from effactor import free_tell
+from effactor.interpreters import Faults
 from races import Set
 
 @pytest.mark.explore({conditions})
@@ -548,7 +548,7 @@ def test_is_told(sim):
 
 def test_a_session_names_faults_that_never_happened(session: Session) -> None:
     result = session("""
-from effactor.faults._budget import Faults
+from effactor.interpreters import Faults
 
 @pytest.mark.explore(schedules=50, faults=Faults(crash=True, external=True))
 def test_survives(sim):

@@ -21,17 +21,12 @@ from hypothesis.database import InMemoryExampleDatabase
 from hypothesis.errors import DeadlineExceeded
 from races import Counter, Get, Set, add_one, count
 
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef, Do, free_random, free_sleep, program, pure
 from effactor.errors import AskFailed, BadToken
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_random, free_sleep
-from effactor.programs._program import pure
-from effactor_interpreters.simulation.exploration.replay import replay
+from effactor.interpreters import Faults, Simulation, replay
+from effactor.testing import World, worlds
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.testing import worlds as testing_worlds
-from effactor_interpreters.testing.worlds import World, worlds
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager

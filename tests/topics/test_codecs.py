@@ -23,9 +23,9 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef
 from effactor.errors import Undecodable, Unencodable
-from effactor.topics._codecs import Codec, Encoded
+from effactor.topics import Codec, Encoded
 from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:

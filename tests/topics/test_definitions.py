@@ -11,14 +11,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.interpreters import MemoryBroker
-from effactor.topics._operations import free_publish, free_publish_gather, free_subscribe
-from effactor.topics._topic import Prefix, Subscription, route, topic
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor.interpreters import MemoryBroker, dry_run
+from effactor.topics import (
+    Prefix,
+    Subscription,
+    free_publish,
+    free_publish_gather,
+    free_subscribe,
+    route,
+    topic,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -10,23 +10,30 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import in_one_world
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    FailedWith,
+    MemoryMailbox,
+    Message,
+    Succeeded,
+    handler,
+    pool,
+    program,
+)
 from effactor.errors import ActorStopped, HandlerFailed
-from effactor.programs._do import Do, program
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor.topics._operations import (
+from effactor.interpreters import MemoryBroker
+from effactor.topics import (
+    Prefix,
+    Subscription,
     free_publish,
     free_publish_gather,
     free_subscribe,
     free_unsubscribe,
+    topic,
 )
-from effactor.topics._topic import Prefix, Subscription, topic
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics import subscriptions
 
 if TYPE_CHECKING:
@@ -34,8 +41,8 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor.actors._ref import ActorRef
-    from effactor.topics._topic import Topic
+    from effactor import ActorRef
+    from effactor.topics import Topic
 
 
 @dataclass(frozen=True)

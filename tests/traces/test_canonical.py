@@ -23,15 +23,11 @@ from hypothesis import strategies as st
 from pydantic import BaseModel
 from returns.result import Failure, Success
 
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef, Do, Message, free_ask, program, pure
 from effactor.errors import HandlerFailed
-from effactor.programs._do import Do, program
-from effactor.programs._program import pure
-from effactor.programs._sending import free_ask
-from effactor.traces._canonical import canonical, digest
-from effactor.traces._record import TraceRecord
-from effactor.traces._trace import Trace
+from effactor.interpreters import Trace
+from effactor.traces import TraceRecord, digest
+from effactor.traces._canonical import canonical
 
 
 @dataclass(frozen=True)
@@ -253,10 +249,11 @@ def test_more_text_is_in_the_digest() -> None:
 
 DIGESTING = """
 from dataclasses import dataclass
-from effactor.actors._ref import ActorRef
-from effactor.programs._sending import free_ask
-from effactor.traces._canonical import canonical, digest
-from effactor.traces._record import TraceRecord
+from effactor import ActorRef
+from effactor import free_ask
+from effactor.traces._canonical import canonical
+from effactor.traces import digest
+from effactor.traces import TraceRecord
 class Silent: pass
 @dataclass(frozen=True)
 class Tags:

@@ -9,11 +9,8 @@ import pytest
 from IPython.core.formatters import DisplayFormatter
 from races import never_many
 
-from effactor.actors._ref import ActorRef
-from effactor.programs._sending import free_ask
-from effactor_interpreters.dry_run.interpreter import dry_run
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor import ActorRef, free_ask
+from effactor.interpreters import dry_run, explore, simulate
 
 PROGRAM = free_ask(ActorRef.at("/shop"), "<tea>")
 VERDICT = explore(never_many, schedules=10)

@@ -23,16 +23,23 @@ from hypothesis import strategies as st
 from pydantic import BaseModel, SecretStr
 from returns.result import Failure, Success
 
+from effactor import (
+    Actor,
+    ActorRef,
+    Died,
+    FailedWith,
+    Interrupted,
+    Message,
+    Succeeded,
+    free_call,
+    free_log,
+)
 from effactor._quoting import one_line
-from effactor.actors._actor import Actor
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.programs._environment import free_call, free_log
-from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.interpreters import Trace
 from effactor.programs._names import shown
+from effactor.traces import TraceRecord
 from effactor.traces._formats import escaped, jsonable, to_mermaid
-from effactor.traces._record import Kind, TraceRecord, sentence
-from effactor.traces._trace import Trace
+from effactor.traces._record import Kind, sentence
 
 
 @dataclass(frozen=True)
@@ -362,8 +369,8 @@ def test_equal_traces_give_equal_json() -> None:
 
 
 SHOWING = """
-from effactor.traces._record import TraceRecord
-from effactor.traces._trace import Trace
+from effactor.traces import TraceRecord
+from effactor.interpreters import Trace
 class Silent: pass
 subject = [{"x", "y", "z"}, Silent(), frozenset("abcdefgh")]
 trace = Trace((TraceRecord(1, "tell", "/a", "/b", subject),))

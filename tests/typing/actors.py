@@ -9,16 +9,23 @@ from typing import Any, Generic, assert_type
 from typing_extensions import TypeVar, override
 from vocabulary import Counter, Fetch, Foreign, Get, Inc, NoStock, Reserve, counter
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_lookup,
+    free_self,
+    free_spawn,
+    handler,
+    program,
+    pure,
+)
 from effactor.errors import ActorNotFound, AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_lookup, free_self, free_spawn
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 T = TypeVar("T")
 

@@ -7,18 +7,19 @@ from typing import Any, assert_type
 
 from typing_extensions import override
 
-from effactor.actors._actor import Actor
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor.agents._agent import AgentActor
-from effactor.agents._events import StreamEvent, StreamResult, TaskEvent
-from effactor.agents._run import AgentRun
-from effactor.agents._system import AgentSystem
-from effactor.agents._task import Assignment, Task, TaskResult
+from effactor import Actor, ActorRef, Do, Message, Program, free_ask, pure
+from effactor.agents import (
+    AgentActor,
+    AgentRun,
+    AgentSystem,
+    Assignment,
+    StreamEvent,
+    StreamResult,
+    Task,
+    TaskEvent,
+    TaskResult,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask
 
 
 class Length(AgentActor[str, int]):

@@ -19,11 +19,8 @@ from vocabulary import (
     store,
 )
 
+from effactor import Do, Program, fail, free_ask, free_stop, free_tell, program, pure
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._lifecycle import free_stop
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
 
 
 @program

@@ -8,17 +8,20 @@ from uuid import UUID
 
 from vocabulary import counter
 
-from effactor.programs._do import Do, program
-from effactor.programs._environment import (
+from effactor import (
+    Do,
+    Program,
     free_call,
+    free_join,
     free_log,
     free_now,
     free_random,
     free_sleep,
+    free_stop,
     free_uuid,
+    program,
+    pure,
 )
-from effactor.programs._lifecycle import free_join, free_stop
-from effactor.programs._program import Program, pure
 
 
 def price(sku: str, quantity: int = 1, *, gift: bool = False) -> float:

@@ -5,12 +5,8 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import assert_type
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._pool import Pool, pool
-from effactor.actors._ref import ActorRef
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem, Message, handler, pool
+from effactor.actors import Pool
 
 
 class Job(Message[int]):

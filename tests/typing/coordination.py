@@ -7,12 +7,8 @@ from typing import Never, assert_type
 from rows import Sql
 from vocabulary import NoStock
 
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
-from effactor.coordination._semaphore import Semaphore
-from effactor.programs._do import Do, program
-from effactor.programs._effects import perform
-from effactor.programs._program import Program, fail, pure
+from effactor import Do, Program, fail, perform, program, pure
+from effactor.coordination import Deferred, Queue, Semaphore
 
 queue: Queue[int] = Queue(capacity=3)
 assert_type(Queue[str](2, "priority", name="jobs"), Queue[str])

@@ -8,11 +8,8 @@ from typing import Annotated, assert_type
 
 from vocabulary import Get, Inc, NoStock, Reserve
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message, Priority
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, fail, pure
+from effactor import Actor, Do, Message, Program, fail, handler, program, pure
+from effactor.actors import Priority
 
 
 @dataclass(frozen=True)

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from vocabulary import Inc, counter
 
-from effactor.programs._do import Do, program
-from effactor.programs._program import pure
-from effactor.programs._sending import free_tell
+from effactor import Do, free_tell, program, pure
 
 
 @program

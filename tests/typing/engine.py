@@ -4,27 +4,33 @@ from __future__ import annotations
 
 from typing import Any, assert_type
 
-from effactor.compat.autogen import AgentEngine
-from effactor.compat.autogen._agents import Agent, RoutedAgent, event, message_handler, rpc
-from effactor.compat.autogen._contexts import MessageContext
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import (
+from effactor.compat.autogen import (
+    Agent,
+    AgentEngine,
     AgentId,
     AgentType,
     DefaultTopicId,
+    LocalAgentEngine,
     MessageChannel,
+    MessageContext,
+    RoutedAgent,
     Subscription,
     TopicPrefixSubscription,
     default_subscription,
+    event,
+    message_handler,
+    rpc,
 )
-from effactor.compat.messaging._agents import (
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     AsyncAgentProtocol,
+    AsyncMessageQueue,
     BaseAsyncAgent,
+    EventBus,
+    QueuedOrchestrator,
     process_batch,
 )
-from effactor.compat.messaging._delivery import AsyncMessageQueue, EventBus, QueuedOrchestrator
 
 
 # Decorators keep the type of what they decorate.

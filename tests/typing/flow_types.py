@@ -5,21 +5,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, assert_type
 
-from effactor.agents._agent import AgentActor
-from effactor.flow._concurrency import (
+from effactor import Program, free_sleep
+from effactor.agents import AgentActor
+from effactor.flow import (
+    Continue,
+    Done,
+    Flow,
     QuorumResult,
+    agent,
     at_least,
     broadcast,
     first_success,
+    loop,
+    loop_with_state,
+    pure,
     race,
     zip_all,
 )
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, loop, loop_with_state, pure
-from effactor.flow._nodes import Continue, Done
 from effactor.moa import LayerOutput, moa_layer, moa_tree
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program
 
 
 class Count(AgentActor[str, int]):

@@ -7,16 +7,21 @@ from typing import Never, assert_type
 
 from vocabulary import Get, NoStock, Reserve, counter, shop
 
+from effactor import (
+    Do,
+    Effect,
+    Program,
+    fail,
+    free_ask,
+    gather,
+    handle,
+    perform,
+    program,
+    pure,
+    scoped,
+)
 from effactor.errors import AskFailed, Timeout
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._exits import Exit
-from effactor.programs._fork import Fiber
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._resources import scoped
-from effactor.programs._sending import free_ask
+from effactor.programs import Exit, Fiber, never
 
 
 @dataclass(frozen=True)

@@ -6,17 +6,11 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Never, assert_type
 
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef, ActorSystem, Effect, Message, Program, fail, free_ask, perform, pure
 from effactor.errors import AskFailed
-from effactor.programs._effects import Effect, perform
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor.streams._sources import every, received, replies, stream_of
-from effactor.streams._stream import Stream
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.runtime.stream_sources.channel import Channel
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.interpreters import Channel
+from effactor.streams import Stream, every, received, replies, stream_of
+from effactor.topics import Subscription, topic
 
 
 class TornPage(Exception):

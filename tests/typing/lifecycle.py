@@ -6,15 +6,18 @@ from typing import Any, Never, assert_type
 
 from vocabulary import Counter, Get, Inc, counter
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Terminated
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import When
-from effactor.programs._lifecycle import free_unwatch, free_watch
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Program,
+    Terminated,
+    free_ask,
+    free_unwatch,
+    free_watch,
+    handler,
+)
+from effactor.actors import When
 
 watching = [assert_type(free_watch(counter), Program[None, Never])]
 watching = [assert_type(free_unwatch(counter), Program[None, Never])]

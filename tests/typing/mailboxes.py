@@ -6,12 +6,8 @@ from typing import Any, Never, assert_type
 
 from vocabulary import Counter, Foreign, Get, Inc, counter
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program
-from effactor.programs._sending import Timer, become, schedule_once, stash, unbecome, unstash_all
+from effactor import Actor, ActorRef, Do, Program, handler, program
+from effactor.programs import Timer, become, schedule_once, stash, unbecome, unstash_all
 
 assert_type(stash(), Program[Any])
 assert_type(unstash_all(), Program[int, Never])

@@ -9,13 +9,8 @@ from pydantic import BaseModel
 from typing_extensions import TypeVar
 from vocabulary import Get, NoStock, Reserve, anyone
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Message, Program, free_ask, handler
 from effactor.errors import AskFailed
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask
 
 T = TypeVar("T")
 

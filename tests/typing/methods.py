@@ -10,15 +10,24 @@ from returns.maybe import Maybe
 from returns.result import Result
 from vocabulary import Declined, Get, NoStock, Pay, Reserve, counter, shop
 
+from effactor import (
+    Died,
+    Do,
+    FailedWith,
+    Interrupted,
+    Program,
+    Succeeded,
+    catch,
+    fail,
+    free_ask,
+    free_call,
+    free_log,
+    from_result,
+    program,
+    pure,
+)
 from effactor.errors import AskFailed
-from effactor.programs import Free
-from effactor.programs._catch import catch
-from effactor.programs._conversions import from_io_result, from_maybe, from_result
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call, free_log
-from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
+from effactor.programs import Exit, Free, from_io_result, from_maybe
 
 get = free_ask(counter, Get())
 reserve = free_ask(shop, Reserve("tea"))

@@ -7,22 +7,34 @@ from typing import Any, assert_type
 from typing_extensions import override
 from vocabulary import Counter, Get, Inc, counter
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, Envelope, SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import FastMailbox, Inbox, Mailbox, MemoryMailbox, ThreadedMailbox
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, StopMode, StopPolicy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
+    FastMailbox,
+    Mailbox,
+    MemoryMailbox,
+    Middleware,
+    Program,
+    SendOptions,
+    StopMode,
+    StopPolicy,
+    ThreadedMailbox,
+    free_ask,
+    free_spawn,
+    handler,
+    recurs,
+)
+from effactor.actors import CancellationToken, Envelope, Inbox, MiddlewareContext, Next
 from effactor.errors import AskFailed
-from effactor.middleware._observing import LoggingMiddleware, Timing, TimingMiddleware
-from effactor.middleware._rate_limit import RateLimitMiddleware
-from effactor.middleware._retry import RetryMiddleware
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import recurs
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.middleware import (
+    LoggingMiddleware,
+    RateLimitMiddleware,
+    RetryMiddleware,
+    Timing,
+    TimingMiddleware,
+)
 
 
 class Gate(Middleware):

@@ -7,13 +7,8 @@ from typing import Any, assert_type
 
 from typing_extensions import override
 
-from effactor.actors._actor import Actor
-from effactor.actors._context import Cancellable
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler
+from effactor.actors import Cancellable
 
 
 @dataclass(frozen=True)

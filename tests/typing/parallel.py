@@ -7,19 +7,25 @@ from typing import Never, assert_type
 
 from vocabulary import Declined, Get, NoStock, Pay, Reserve, counter, shop
 
+from effactor import (
+    Do,
+    Effect,
+    Program,
+    at_least,
+    fail,
+    free_ask,
+    free_sleep,
+    gather,
+    handle,
+    perform,
+    program,
+    pure,
+    race,
+    traverse,
+    zip_,
+)
 from effactor.errors import AskFailed, BranchesFailed, Timeout
-from effactor.programs._at_least import at_least
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_sleep
-from effactor.programs._exits import Exit
-from effactor.programs._fork import Fiber
-from effactor.programs._handle import handle
-from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._race import first_success, race
-from effactor.programs._sending import free_ask
-from effactor.programs._zip import zip_
+from effactor.programs import Exit, Fiber, Quorum, first_success, never
 
 
 @dataclass(frozen=True)

@@ -21,12 +21,8 @@ from vocabulary import (
     store,
 )
 
-from effactor.actors._actor import Actor
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Message, Program, free_ask, free_tell
 from effactor.errors import AskFailed
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, free_tell
 
 
 class Command:

@@ -7,15 +7,23 @@ from typing import Never, assert_type
 
 from vocabulary import Declined, Get, NoStock, Pay, Reserve, counter, shop
 
+from effactor import (
+    Do,
+    Effect,
+    Program,
+    bracket,
+    fail,
+    free_ask,
+    free_log,
+    free_sleep,
+    handle,
+    perform,
+    program,
+    pure,
+    scoped,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_log, free_sleep
-from effactor.programs._handle import handle
-from effactor.programs._parallel import never
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._sending import free_ask
+from effactor.programs import acquire_release, never
 
 
 @dataclass(frozen=True)

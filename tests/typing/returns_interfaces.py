@@ -18,10 +18,8 @@ from returns.result import Result
 from rows import Sql
 from vocabulary import Get, NoStock, counter
 
+from effactor import Program, free_ask, perform
 from effactor.errors import AskFailed
-from effactor.programs._effects import perform
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask
 
 asked = free_ask(counter, Get())
 performed = perform(Sql("select 1"))

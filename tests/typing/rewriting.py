@@ -2,13 +2,9 @@
 
 from typing import Any, Never, assert_type
 
+from effactor import Effect, Program, handle, on, perform
 from effactor.errors import Timeout
-from effactor.programs._effects import Effect, on, perform
-from effactor.programs._environment import Sleep
-from effactor.programs._handle import handle
-from effactor.programs._operation import Operation
-from effactor.programs._program import Program
-from effactor.programs._sending import Ask, Tell
+from effactor.programs import Ask, Operation, Sleep, Tell
 
 
 class Sql(Effect[str]):

@@ -7,14 +7,22 @@ from typing import Never, assert_type
 
 from vocabulary import Declined, Get, NoStock, counter
 
+from effactor import (
+    ActorSystem,
+    Do,
+    Effect,
+    Program,
+    fail,
+    free_ask,
+    handle,
+    on,
+    perform,
+    program,
+    pure,
+    run_free,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, Handling, on, perform
-from effactor.programs._handle import handle
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import Handling
 
 
 @dataclass(frozen=True)

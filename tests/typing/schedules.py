@@ -7,13 +7,10 @@ from typing import Never, assert_type
 
 from vocabulary import Declined, Get, NoStock, Pay, Reserve, counter, shop
 
+from effactor import Effect, Program, exponential, fail, free_ask, perform, pure, recurs, spaced
 from effactor.errors import AskFailed
-from effactor.programs._effects import Effect, perform
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._retries import every
-from effactor.programs._sending import free_ask
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
-from effactor.schedules._schedule import Schedule
+from effactor.programs import every
+from effactor.schedules import Schedule, fixed
 
 
 @dataclass(frozen=True)

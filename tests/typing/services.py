@@ -8,13 +8,8 @@ from typing import Generic, Never, Protocol, assert_type
 
 from typing_extensions import TypeVar, override
 
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, Handling, on, perform
-from effactor.programs._handle import handle
-from effactor.programs._program import Program
-from effactor.programs._services import Needs, provide, service
-from effactor_interpreters.fibers.synchronous import run_free
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem, Do, Effect, Program, handle, on, perform, program, run_free
+from effactor.programs import Handling, Needs, provide, service
 
 T = TypeVar("T")
 

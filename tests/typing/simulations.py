@@ -7,14 +7,8 @@ from typing import Any, assert_type
 
 from vocabulary import Counter, Get, Inc, Reserve, counter, shop
 
-from effactor.actors._ref import ActorRef
-from effactor.programs._effects import Effect, perform
-from effactor.programs._program import Program, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.simulation.exploration.explore import Verdict, explore
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import Run, simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import ActorRef, Effect, Program, free_ask, perform, pure
+from effactor.interpreters import Run, Simulation, Verdict, explore, replay, simulate
 
 
 class Draw(Effect[int]):

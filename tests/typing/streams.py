@@ -7,17 +7,22 @@ from typing import Any, assert_type
 
 from returns.maybe import Maybe
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef, ReplyIterator
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    VirtualActorRegistry,
+    handler,
+    program,
+    pure,
+)
+from effactor.actors import ReplyIterator
 from effactor.errors import AskFailed
 from effactor.events import HandlerRaised, Replied, SystemEvent
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program, pure
-from effactor.programs._replies import Replies, free_ask_stream
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
+from effactor.programs import Replies, free_ask_stream
 
 
 class TornPage(Exception):

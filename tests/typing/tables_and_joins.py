@@ -5,10 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_type
 
-from effactor.stream_agents._app import App
-from effactor.streams._sources import stream_of
-from effactor.streams._stream import Stream
-from effactor.streams._windows import tumbling
+from effactor.stream_agents import App, tumbling
+from effactor.streams import Stream, stream_of
 
 names, ages = stream_of(["Ada"]), stream_of([36])
 both = names & ages

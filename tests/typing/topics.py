@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from typing import Any, assert_type
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, Program, handler
 from effactor.errors import AskFailed
-from effactor.programs._exits import Exit
-from effactor.programs._program import Program
-from effactor.topics._operations import free_publish, free_publish_gather, free_subscribe
-from effactor.topics._topic import Subscription, Topic, topic
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor.programs import Exit
+from effactor.topics import (
+    Subscription,
+    Topic,
+    free_publish,
+    free_publish_gather,
+    free_subscribe,
+    topic,
+)
 
 
 class Price:

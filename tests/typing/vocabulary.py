@@ -7,10 +7,7 @@ from typing import Generic
 
 from typing_extensions import TypeVar
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, Message, handler
 
 T = TypeVar("T")
 

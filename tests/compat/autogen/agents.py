@@ -6,10 +6,13 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from effactor.compat.autogen._agents import RoutedAgent, message_handler
-from effactor.compat.autogen._contexts import MessageContext
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import AgentId
+from effactor.compat.autogen import (
+    AgentId,
+    LocalAgentEngine,
+    MessageContext,
+    RoutedAgent,
+    message_handler,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

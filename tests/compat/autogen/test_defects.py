@@ -11,15 +11,19 @@ import pytest
 from compat.autogen.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, run
 from worlds import World, in_one_of_each
 
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
-from effactor.compat.autogen._agents import RoutedAgent, message_handler
-from effactor.compat.autogen._contexts import CancellationToken, Delivery, MessageContext
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import (
+from effactor import Middleware
+from effactor.actors import MiddlewareContext, Next
+from effactor.compat.autogen import (
     AgentId,
+    CancellationToken,
+    Delivery,
+    LocalAgentEngine,
     MessageChannel,
+    MessageContext,
+    RoutedAgent,
     TopicPrefixSubscription,
     TopicSubscription,
+    message_handler,
 )
 from effactor.errors import ActorStopped
 from effactor.errors import MessageDropped as MessageDroppedException

@@ -9,7 +9,7 @@ from types import ModuleType
 import pytest
 from foreign_code import blocks
 
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import simulate
 
 EXAMPLES = blocks(Path(__file__).with_name("examples.txt"))
 

@@ -11,23 +11,24 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor.compat.autogen._agents import RoutedAgent, event, message_handler, rpc
-from effactor.compat.autogen._contexts import (
-    AgentInstantiationContext,
-    CancellationToken,
-    MessageContext,
-)
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import (
+from effactor.compat.autogen import (
     AgentId,
+    AgentInstantiationContext,
     AgentType,
+    CancellationToken,
     DefaultTopicId,
+    LocalAgentEngine,
     MessageChannel,
+    MessageContext,
+    RoutedAgent,
     TopicId,
     TopicPrefixSubscription,
     TopicSubscription,
-    recipients,
+    event,
+    message_handler,
+    rpc,
 )
+from effactor.compat.autogen._ids import recipients
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,11 +12,17 @@ import pytest
 from compat.autogen.agents import ONE, Fail, Note, Recorder, Wait, engine_with, run
 from worlds import World, in_one_of_each
 
-from effactor.compat.autogen import AgentEngine
-from effactor.compat.autogen._agents import RoutedAgent, message_handler
-from effactor.compat.autogen._contexts import AgentInstantiationContext, MessageContext
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import AgentId, AgentType, MessageChannel
+from effactor.compat.autogen import (
+    AgentEngine,
+    AgentId,
+    AgentInstantiationContext,
+    AgentType,
+    LocalAgentEngine,
+    MessageChannel,
+    MessageContext,
+    RoutedAgent,
+    message_handler,
+)
 from effactor.errors import ActorStopped
 
 pytestmark = in_one_of_each

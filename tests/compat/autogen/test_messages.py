@@ -9,15 +9,17 @@ import pytest
 from compat.autogen.agents import ONE, Fail, Note, Quick, Recorder, Wait, engine_with, run
 from worlds import World, in_one_of_each
 
-from effactor.compat.autogen._agents import RoutedAgent, message_handler
-from effactor.compat.autogen._contexts import MessageContext, MessageHandlerContext
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import (
+from effactor.compat.autogen import (
     AgentId,
     DefaultTopicId,
+    LocalAgentEngine,
     MessageChannel,
+    MessageContext,
+    MessageHandlerContext,
+    RoutedAgent,
     TopicSubscription,
     default_subscription,
+    message_handler,
     topic_subscription,
 )
 from effactor.errors import Unhandled

@@ -14,9 +14,14 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.trace import SpanKind
 from worlds import World, in_one_of_each
 
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import AgentId, MessageChannel, TopicSubscription
-from effactor.compat.autogen._observer import EVENT_LOGGER_NAME, MessageEvent
+from effactor.compat.autogen import (
+    EVENT_LOGGER_NAME,
+    AgentId,
+    LocalAgentEngine,
+    MessageChannel,
+    MessageEvent,
+    TopicSubscription,
+)
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.trace import ReadableSpan

@@ -8,10 +8,9 @@ from typing import Any
 import pytest
 from compat.autogen.agents import ONE, Note, Quick, Recorder, engine_with
 
-from effactor.compat.autogen._engine import LocalAgentEngine
-from effactor.compat.autogen._ids import MessageChannel, TopicSubscription
+from effactor.compat.autogen import LocalAgentEngine, MessageChannel, TopicSubscription
 from effactor.errors import ActorStopped
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 
 @pytest.mark.parametrize("kind", [Quick, Recorder])

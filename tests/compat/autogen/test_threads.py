@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from compat.autogen.agents import ONE, Note, engine_with
 
-from effactor.compat.autogen._ids import MessageChannel
+from effactor.compat.autogen import MessageChannel
 
 
 def test_an_engine_belongs_to_the_loop_in_which_it_starts() -> None:

@@ -8,11 +8,9 @@ from typing import Any
 import pytest
 from worlds import World, in_one_of_each
 
-from effactor.actors._actor import Actor
-from effactor.compat.messaging._agents import AgentMessage, AgentResponse, NotFoundError
-from effactor.compat.messaging._delivery import EventBus
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor import Actor
+from effactor.compat.messaging import AgentMessage, AgentResponse, EventBus, NotFoundError
+from effactor.interpreters import Simulation, explore
 
 MESSAGE = AgentMessage("created", {"id": 7}, correlation_id="c")
 

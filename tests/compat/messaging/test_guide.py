@@ -13,9 +13,13 @@ from pydantic import BaseModel
 from worlds import World
 
 import effactor.compat.messaging
-from effactor.actors._message import Priority
-from effactor.compat.messaging._agents import AgentMessage, AgentResponse, AsyncAgentProtocol
-from effactor.compat.messaging._delivery import QueuedOrchestrator
+from effactor.actors import Priority
+from effactor.compat.messaging import (
+    AgentMessage,
+    AgentResponse,
+    AsyncAgentProtocol,
+    QueuedOrchestrator,
+)
 
 TASK_MANAGER, PUBLISH, CALL = blocks(Path(__file__).with_name("guide.txt"))
 

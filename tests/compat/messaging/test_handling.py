@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from worlds import World, in_one_of_each
 
-from effactor.compat.messaging._agents import (
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
     BaseAsyncAgent,
@@ -15,7 +15,7 @@ from effactor.compat.messaging._agents import (
     process_batch,
     process_with_limit,
 )
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 
 class Doubles(BaseAsyncAgent):

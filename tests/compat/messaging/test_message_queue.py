@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import World
 
-from effactor.compat.messaging._delivery import AsyncMessageQueue, QueueMessage
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.compat.messaging import AsyncMessageQueue, QueueMessage
+from effactor.interpreters import simulate
 
 
 @given(st.lists(st.integers(0, 2), max_size=12), st.integers(0, 3), st.integers(0, 2**32))

@@ -9,17 +9,18 @@ import pytest
 from typing_extensions import TypeVar
 from worlds import World, in_one_of_each
 
-from effactor.actors._message import Priority
-from effactor.compat.messaging._agents import (
+from effactor import ActorSystem
+from effactor.actors import Priority
+from effactor.compat.messaging import (
     AgentMessage,
     AgentResponse,
+    AsyncOrchestrator,
     BaseAsyncAgent,
     NotFoundError,
+    QueuedOrchestrator,
     handle_with_timeout,
 )
-from effactor.compat.messaging._delivery import AsyncOrchestrator, QueuedOrchestrator
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
+from effactor.interpreters import explore
 
 Orchestrator = TypeVar("Orchestrator", bound=AsyncOrchestrator)
 

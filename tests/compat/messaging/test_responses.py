@@ -8,8 +8,8 @@ from typing import Any, cast
 import pytest
 
 import effactor.compat.messaging
-from effactor.actors._message import Priority
-from effactor.compat.messaging._agents import AgentError, AgentMessage, AgentResponse, NotFoundError
+from effactor.actors import Priority
+from effactor.compat.messaging import AgentError, AgentMessage, AgentResponse, NotFoundError
 
 
 def test_a_message_names_itself_and_its_conversation() -> None:

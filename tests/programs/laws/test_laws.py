@@ -13,15 +13,13 @@ from law_suite.law import Law
 from law_suite.suite import program_laws
 from worlds import ONE_OF_EACH
 
-from effactor.programs._environment import free_call, free_log, free_now, free_random
-from effactor.programs._exits import Exit
-from effactor.programs._lifecycle import free_self
-from effactor.programs._program import Program
+from effactor import Program, free_call, free_log, free_now, free_random, free_self
+from effactor.programs import Exit
 
 if TYPE_CHECKING:
     from worlds import World
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 
 def within(world: World) -> Interpreter:

@@ -14,12 +14,9 @@ from law_suite.generating import programs
 from law_suite.observing import Observation, assert_equivalent, observe
 from law_suite.suite import program_laws
 
-from effactor.programs._effects import perform
-from effactor.programs._environment import Sleep, free_call
-from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
-from effactor.programs._program import Program, fail, pure
-from effactor_interpreters.fibers.stepping import step
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor import Died, FailedWith, Program, Succeeded, fail, free_call, perform, pure
+from effactor.interpreters import simulate, step
+from effactor.programs import Exit, Sleep
 
 AnyProgram = Program[Any, Any, Any]
 GROUPS = {

@@ -13,23 +13,29 @@ from returns.interfaces.container import ContainerN
 from returns.interfaces.specific.result import ResultLikeN
 from returns.result import Failure, Result, Success
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Do,
+    Effect,
+    Message,
+    Program,
+    fail,
+    free_ask,
+    free_now,
+    free_spawn,
+    handler,
+    perform,
+    program,
+    pure,
+    run_free,
+)
 from effactor.errors import AskFailed
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_now
-from effactor.programs._lifecycle import free_spawn
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask
-from effactor_interpreters.fibers.synchronous import run_free
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
 
 # Without the plugin of `returns`, type checkers take what these make of programs for
 # nothing at all, and the lines after them for unreachable.

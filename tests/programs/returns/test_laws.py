@@ -18,25 +18,36 @@ from hypothesis import HealthCheck, seed
 from hypothesis import strategies as st
 from returns.contrib.hypothesis import laws
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import (
+    Actor,
+    ActorRef,
+    Died,
+    Do,
+    Effect,
+    FailedWith,
+    Message,
+    Program,
+    Succeeded,
+    fail,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    free_tell,
+    handle,
+    handler,
+    perform,
+    program,
+    pure,
+)
 from effactor.errors import Failed
-from effactor.programs._do import Do, program
-from effactor.programs._effects import Effect, perform
-from effactor.programs._environment import free_call, free_now, free_sleep
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._handle import handle
-from effactor.programs._program import Program, fail, pure
-from effactor.programs._sending import free_ask, free_tell
-from effactor_interpreters.simulation.scenario.run import simulate
+from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor.programs._exits import Exit
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
+    from effactor.programs import Exit
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
 EXAMPLES = scaled(5)

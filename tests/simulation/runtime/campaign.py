@@ -32,8 +32,7 @@ from simulation.runtime import (
 )
 from simulation.runtime.play import Play
 
-from effactor_interpreters.simulation.exploration.explore import Failure, explore
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Failure, Simulation, explore
 
 Scenario = Callable[[Play], Coroutine[Any, Any, None]]
 

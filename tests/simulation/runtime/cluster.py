@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.topics import LEASE
 
-from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.model import RedisModel
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor import ActorSystem
+from effactor.interpreters import RedisBroker, RedisModel
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play

@@ -9,18 +9,21 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.messages import FAILURES, Act, Boom, Flow, Job, Quick, Slow
 from simulation.runtime.workers import Worker
 
-from effactor.actors._context import Cancellable
-from effactor.actors._envelope import SendOptions
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import (
+    ActorRef,
+    Do,
+    MemoryMailbox,
+    Message,
+    Program,
+    SendOptions,
+    free_sleep,
+    handler,
+    pool,
+    program,
+)
+from effactor.actors import Cancellable
 from effactor.errors import AskFailed, BranchesFailed, UnknownActors
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import Program
-from effactor.programs._sending import schedule_once, stash, unstash_all
+from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry, Life

@@ -10,9 +10,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor.actors._actor import Actor
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, SendOptions
+from effactor.actors import CancellationToken
 from effactor.errors import Violation
 
 if TYPE_CHECKING:

@@ -8,26 +8,21 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.messages import Act, Boom, Halt, Quick, Skip, Up
 from simulation.runtime.workers import Keeper, Worker
 
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Terminated
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import (
+from effactor import (
+    ActorRef,
     AfterIdle,
     AfterMessage,
-    ShutdownManner,
-    StopMode,
-    StopPolicy,
-    When,
-)
-from effactor.actors._supervision import (
     AllForOneStrategy,
     Directive,
+    MemoryMailbox,
     OneForOneStrategy,
-    RestForOneStrategy,
-    SupervisorStrategy,
+    StopMode,
+    StopPolicy,
+    Terminated,
+    handler,
+    spaced,
 )
-from effactor.schedules._basic import spaced
+from effactor.actors import RestForOneStrategy, ShutdownManner, SupervisorStrategy, When
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING, Any
 from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Worker
 
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._mailboxes import FastMailbox, MemoryMailbox, ThreadedMailbox
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
+from effactor import FastMailbox, MemoryMailbox, Middleware, SendOptions, ThreadedMailbox
+from effactor.actors import CancellationToken, MiddlewareContext, Next
 from effactor.events import Delivered, Sent
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from effactor.actors._message import Message
+from effactor import Message
 
 Act = tuple[Any, ...]
 """One thing that a handler does: its name, and arguments. `workers` explains each."""

@@ -14,13 +14,9 @@ from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Two, Worker
 
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.actors._supervision import OneForOneStrategy
+from effactor import Do, MemoryMailbox, OneForOneStrategy, handler, pool, program
 from effactor.errors import HandlerFailed
-from effactor.programs._do import Do, program
-from effactor.programs._replies import free_ask_stream
+from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play

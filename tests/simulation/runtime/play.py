@@ -14,19 +14,14 @@ from simulation.runtime.messages import Act, Flow, Job, Quick, Slow
 from simulation.runtime.senders import Sender
 from simulation.runtime.workers import Worker
 
-from effactor.actors._envelope import SendOptions
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef, Do, SendOptions, free_sleep, free_stop, gather, program
 from effactor.errors import ActorStopped, EffactorError, NameTaken
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_stop
-from effactor.programs._parallel import gather
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterator
 
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor.interpreters import Simulation
 
 Step = tuple[Any, ...]
 """What a client does: `("sleep", seconds)`, `("tell", name, job, options)`,

@@ -10,15 +10,14 @@ from typing import TYPE_CHECKING, Any, Final
 from simulation.runtime.cluster import LOSSES, PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE, TRIES, Clerk, Hearer, Note, Record
 
-from effactor.topics._operations import free_subscribe
-from effactor.topics._topic import Subscription, topic
+from effactor.topics import Subscription, free_subscribe, topic
 
 if TYPE_CHECKING:
     from simulation.runtime.cluster import Process
     from simulation.runtime.play import Play
 
-    from effactor.topics._topic import Topic
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor import ActorSystem
+    from effactor.topics import Topic
 
 GROUPS: Final = ("billing", "audit")
 MESSAGES: Final = 3

@@ -14,17 +14,11 @@ from typing import TYPE_CHECKING, Any, Final
 from simulation.runtime.cluster import PATIENCE, STRIKES, Cluster
 from simulation.runtime.topics import LEASE
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._message import Message
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, MemoryMailbox, Message, VirtualActorRegistry, handler
 from effactor.errors import ActorStopped, AskFailed, MailboxFull
+from effactor.interpreters import RedisMailbox, RedisRegistryStore
 from effactor_interpreters.remote.actors import RemoteActors
-from effactor_interpreters.remote.mailbox import RedisMailbox
-from effactor_interpreters.remote.registry_store import RedisRegistryStore
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

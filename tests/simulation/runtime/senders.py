@@ -6,12 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from returns.result import Result, Success
 
-from effactor.actors._envelope import SendOptions
-from effactor.actors._ref import ActorRef
+from effactor import ActorRef, Do, Program, SendOptions, free_ask, free_tell, program
 from effactor.errors import HandlerFailed
-from effactor.programs._do import Do, program
-from effactor.programs._program import Program
-from effactor.programs._sending import free_ask, free_tell
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Generator

@@ -11,23 +11,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simulation.runtime.messages import Boom
 
+from effactor import free_call
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
-from effactor.programs._environment import free_call
-from effactor.stream_agents._app import App
-from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._topics import Record
-from effactor.streams._sources import every
-from effactor.streams._windows import tumbling
-from effactor.topics._broker import Broker
-from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor.interpreters import MemoryBroker
+from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.streams import every
+from effactor.topics import Broker
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
     from simulation.runtime.play import Play
 
-    from effactor.topics._broker import Batch, Listener, Member, Output
-    from effactor.topics._topic import Subscription, Topic
+    from effactor.topics import Batch, Listener, Member, Output, Subscription, Topic
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 SIZE: Final = 10

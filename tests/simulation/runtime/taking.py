@@ -11,15 +11,9 @@ from simulation.runtime.messages import Job
 from simulation.runtime.overlap import Items, Producer, TwoProducers
 from simulation.runtime.workers import Worker
 
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
+from effactor import Do, MemoryMailbox, free_sleep, handler, pool, program, race, scoped
 from effactor.errors import AskCancelled, Deadlock
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._race import race
-from effactor.programs._replies import free_ask_stream
-from effactor.programs._resources import scoped
+from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry

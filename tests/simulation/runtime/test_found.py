@@ -10,19 +10,10 @@ from typing import Any
 import pytest
 from worlds import World
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.actors._ref import ActorRef
+from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, free_sleep, handler, pool, pure
 from effactor.errors import ActorStopped, AskTimeout, Deadlock
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import pure
-from effactor.programs._sending import stash, unstash_all
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.simulation.exploration.explore import explore
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, explore, simulate
+from effactor.programs import stash, unstash_all
 
 
 class Plain(Actor[Any]):

@@ -16,9 +16,7 @@ from simulation.runtime import cluster, redis, remote, stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
 
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.run import simulate
-from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor.interpreters import Simulation, replay, simulate
 
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {

@@ -9,12 +9,18 @@ from simulation.runtime.lives import DECIDER, Watcher
 from simulation.runtime.mail import Drops, Passes
 from simulation.runtime.workers import Worker
 
-from effactor.actors._envelope import CancellationToken, SendOptions
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._pool import pool
-from effactor.actors._stopping import AfterIdle, StopMode, StopPolicy
-from effactor.actors._supervision import AllForOneStrategy, OneForOneStrategy, RestForOneStrategy
-from effactor.schedules._basic import spaced
+from effactor import (
+    AfterIdle,
+    AllForOneStrategy,
+    MemoryMailbox,
+    OneForOneStrategy,
+    SendOptions,
+    StopMode,
+    StopPolicy,
+    pool,
+    spaced,
+)
+from effactor.actors import CancellationToken, RestForOneStrategy
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,31 +12,27 @@ from typing import TYPE_CHECKING, Any, Final
 from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import FAILURES
 
-from effactor.actors._actor import Actor
-from effactor.actors._pool import pool
-from effactor.actors._supervision import OneForOneStrategy
-from effactor.faults._budget import Faults
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.topics._broker import Broker, Member
-from effactor.topics._codecs import Encoded
-from effactor.topics._operations import (
+from effactor import Actor, ActorSystem, Do, OneForOneStrategy, free_sleep, pool, program
+from effactor.interpreters import Faults, MemoryBroker
+from effactor.topics import (
+    Broker,
+    Encoded,
+    Member,
+    Subscription,
     free_publish,
     free_publish_gather,
     free_subscribe,
     free_unsubscribe,
+    topic,
 )
-from effactor.topics._topic import Subscription, topic
-from effactor_interpreters.brokers.memory import MemoryBroker
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
 
     from simulation.runtime.play import Play
 
-    from effactor.topics._broker import Batch, Listener, Output
-    from effactor.topics._topic import Topic
+    from effactor.topics import Batch, Listener, Output, Topic
 
 LEASE: Final = 5.0
 TRIES: Final = 3

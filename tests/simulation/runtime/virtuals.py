@@ -9,17 +9,22 @@ from simulation.runtime.lives import DECIDER
 from simulation.runtime.senders import Sender
 from simulation.runtime.workers import Worker
 
-from effactor.actors._envelope import SendOptions
-from effactor.actors._mailboxes import MemoryMailbox
-from effactor.actors._ref import ActorRef
-from effactor.actors._stopping import AfterIdle, StopPolicy
-from effactor.actors._supervision import AllForOneStrategy, OneForOneStrategy, RestForOneStrategy
-from effactor.actors._virtual import MemoryRegistryStore, VirtualId
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.schedules._basic import spaced
+from effactor import (
+    ActorRef,
+    AfterIdle,
+    AllForOneStrategy,
+    Do,
+    MemoryMailbox,
+    OneForOneStrategy,
+    SendOptions,
+    StopPolicy,
+    VirtualActorRegistry,
+    free_sleep,
+    program,
+    spaced,
+)
+from effactor.actors import MemoryRegistryStore, RestForOneStrategy, VirtualId
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry

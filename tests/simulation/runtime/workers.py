@@ -8,13 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from simulation.runtime.messages import FAILURES, Act, Flow, Job, Quick, Slow
 from simulation.runtime.senders import Sender
 
-from effactor.actors._actor import Actor
-from effactor.actors._handler import handler
-from effactor.actors._supervision import SupervisorStrategy
-from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
-from effactor.programs._lifecycle import free_join, free_stop
-from effactor.programs._program import Program
+from effactor import Actor, Do, Program, free_join, free_sleep, free_stop, handler, program
+from effactor.actors import SupervisorStrategy
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life

@@ -15,9 +15,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from conformance.recording import LiveRecording, Occurrence
+from effactor import Program
 from effactor._quoting import quoted
 from effactor.errors import EffactorError
-from effactor.programs._program import Program
+from effactor.interpreters import Run
 from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import conditions_of
@@ -33,17 +34,16 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_time,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.faults._budget import Faults
+    from effactor.interpreters import Faults, Simulation
     from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.run import Scenario
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 ATTEMPTS: Final = 200
 """Runs that `conform` may take."""

@@ -10,10 +10,10 @@ import json
 from dataclasses import asdict, astuple, dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from effactor import events
+from effactor import ActorSystem, events
 from effactor._quoting import quoted
 from effactor.traces._canonical import canonical
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.event_stream import Subscription

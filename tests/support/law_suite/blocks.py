@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor import Do, program
 from effactor.errors import Failed
-from effactor.programs._do import Do, program
 from law_suite.effects import Wrong
 
 if TYPE_CHECKING:

@@ -12,9 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar
 
-from effactor.programs._effects import Effect, on, perform
-from effactor.programs._handle import handle
-from effactor.programs._program import Program, fail, pure
+from effactor import Effect, Program, fail, handle, on, perform, pure
 
 if TYPE_CHECKING:
     from collections.abc import Callable

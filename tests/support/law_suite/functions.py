@@ -9,15 +9,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
-from effactor.programs._effects import perform
-from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._program import Program, fail, pure
+from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
+from effactor.programs import Exit
 from law_suite.effects import Add, Broken, Take, Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._fork import Fiber
+    from effactor.programs import Fiber
 
 AnyProgram: TypeAlias = Program[Any, Any, Any]
 

@@ -16,15 +16,22 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from hypothesis import strategies as st
 
-from effactor.programs._catch import catch
-from effactor.programs._effects import on, perform
-from effactor.programs._environment import free_sleep
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather, never, traverse
-from effactor.programs._program import fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._zip import zip_
+from effactor import (
+    bracket,
+    catch,
+    fail,
+    free_sleep,
+    gather,
+    handle,
+    on,
+    perform,
+    pure,
+    race,
+    scoped,
+    traverse,
+    zip_,
+)
+from effactor.programs import acquire_release, never
 from law_suite.blocks import binding, catching, finishing, in_turn, recovering
 from law_suite.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
 from law_suite.functions import (
@@ -45,7 +52,7 @@ from law_suite.waiting import HOUR, later, stuck
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.programs._program import Program
+    from effactor import Program
 
 Make: TypeAlias = "Callable[[Recipe], AnyProgram]"
 

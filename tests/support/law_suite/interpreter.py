@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Protocol
 from typing_extensions import TypeVar
 
 if TYPE_CHECKING:
-    from effactor.programs._exits import Exit
-    from effactor.programs._program import Program
+    from effactor import Program
+    from effactor.programs import Exit
 
 A = TypeVar("A")
 E = TypeVar("E")

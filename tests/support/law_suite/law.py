@@ -16,7 +16,7 @@ from law_suite.observing import assert_equivalent, interpreted
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from effactor.programs._exits import Exit
+    from effactor.programs import Exit
     from law_suite.functions import AnyProgram
     from law_suite.interpreter import Interpreter
 

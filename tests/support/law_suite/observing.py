@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs import Exit
 from effactor.programs._structure import a_program
 from law_suite.comparing import comparable
 from law_suite.effects import Add, Ledger, Take
 
 if TYPE_CHECKING:
-    from effactor.programs._program import Program
+    from effactor import Program
     from law_suite.interpreter import Interpreter
 
 

@@ -21,7 +21,7 @@ from law_suite.laws import (
 from law_suite.laws import interpreter as of_interpreters
 
 if TYPE_CHECKING:
-    from effactor.programs._program import Program
+    from effactor import Program
     from law_suite.interpreter import Interpreter
 
 _MODULES = (

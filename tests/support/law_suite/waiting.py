@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor.programs._parallel import gather, never
-from effactor.programs._program import pure
+from effactor import gather, pure
+from effactor.programs import never
 
 if TYPE_CHECKING:
     from law_suite.functions import AnyProgram

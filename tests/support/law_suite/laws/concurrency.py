@@ -4,18 +4,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.coordination._deferred import Deferred
-from effactor.coordination._queue import Queue
+from effactor import (
+    Interrupted,
+    at_least,
+    fail,
+    free_sleep,
+    gather,
+    perform,
+    pure,
+    race,
+    scoped,
+    traverse,
+    zip_,
+)
+from effactor.coordination import Deferred, Queue
 from effactor.errors import Timeout
-from effactor.programs._at_least import at_least
-from effactor.programs._effects import perform
-from effactor.programs._environment import free_sleep
-from effactor.programs._exits import Interrupted
-from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._program import fail, pure
-from effactor.programs._race import first_success, race
-from effactor.programs._resources import scoped
-from effactor.programs._zip import zip_
+from effactor.programs import Quorum, first_success, never
 from law_suite.blocks import binding, in_turn
 from law_suite.effects import Add, Ledger, Take, elsewhere
 from law_suite.functions import Raises

@@ -6,12 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from returns.result import Success
 
-from effactor.programs._catch import catch
-from effactor.programs._conversions import from_result
-from effactor.programs._exits import Succeeded
-from effactor.programs._parallel import never
-from effactor.programs._program import fail, pure
-from effactor.programs._race import race
+from effactor import Succeeded, catch, fail, from_result, pure, race
+from effactor.programs import never
 from law_suite.blocks import catching, recovering, swallowing
 from law_suite.effects import Broken, Wrong
 from law_suite.functions import Raises, as_it_ended

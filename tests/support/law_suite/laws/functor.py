@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._program import fail, pure
+from effactor import fail, pure
 from law_suite.law import Same, law
 
 if TYPE_CHECKING:

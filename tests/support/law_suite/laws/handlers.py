@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._effects import on, perform
-from effactor.programs._handle import handle
-from effactor.programs._parallel import gather
-from effactor.programs._program import fail, pure
+from effactor import fail, gather, handle, on, perform, pure
 from effactor.programs._structure import is_program
 from law_suite.effects import Add, Take
 from law_suite.functions import Tags

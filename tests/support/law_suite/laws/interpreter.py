@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._effects import perform
-from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._program import fail, pure
+from effactor import Died, FailedWith, Succeeded, fail, perform, pure
 from law_suite.comparing import comparable
 from law_suite.effects import Add, Broken, Ledger, Take, Wrong
 from law_suite.functions import Raises

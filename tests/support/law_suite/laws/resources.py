@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._parallel import never
-from effactor.programs._program import fail, pure
-from effactor.programs._race import race
-from effactor.programs._resources import acquire_release, bracket, scoped
+from effactor import bracket, fail, pure, race, scoped
+from effactor.programs import acquire_release, never
 from law_suite.blocks import finishing
 from law_suite.functions import Adds, Closes, Raises, as_it_ended
 from law_suite.law import Same, law

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.programs._environment import free_sleep
-from effactor.programs._program import fail, pure
-from effactor.programs._race import race
-from effactor.schedules._basic import recurs, spaced
+from effactor import fail, free_sleep, pure, race, recurs, spaced
 from law_suite.effects import Wrong
 from law_suite.law import Same, law
 
 if TYPE_CHECKING:
-    from effactor.schedules._schedule import Schedule
+    from effactor.schedules import Schedule
     from law_suite.functions import AnyProgram
 
 
