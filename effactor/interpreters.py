@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.stream_sources.channel import Channel
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.system.event_stream import trace_messages
+    from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
@@ -85,7 +85,7 @@ _HOMES = {
     "run_free": "effactor_interpreters.fibers.synchronous",
     "simulate": "effactor_interpreters.simulation.scenario.run",
     "step": "effactor_interpreters.fibers.stepping",
-    "trace_messages": "effactor_interpreters.runtime.system.event_stream",
+    "trace_messages": "effactor_interpreters.runtime.system.tracing",
 }
 
 if not TYPE_CHECKING:

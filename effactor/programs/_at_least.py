@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Never, overload
 
 from effactor._arguments import count
 from effactor.programs._parallel import AtLeast, Quorum, check_programs
-from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5  # noqa: TC001
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
 
 if TYPE_CHECKING:
     from effactor.errors import BranchesFailed

@@ -21,7 +21,7 @@ import effactor.programs._structure as structure
 from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.programs._program import Fail, Program, Pure
-from effactor.programs._typevars import A, E  # noqa: TC001
+from effactor.programs._typevars import A, E
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,7 +14,7 @@ import effactor.programs._structure as structure
 from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
-from effactor.programs._typevars import A  # noqa: TC001
+from effactor.programs._typevars import A
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -9,7 +9,7 @@ from typing_extensions import TypeIs, TypeVar
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.programs._effects import Handler, Handling, Shared, effect_class, is_effect_class
-from effactor.programs._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, E, F, R  # noqa: TC001
+from effactor.programs._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, E, F, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable

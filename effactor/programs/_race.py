@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Never, overload
 
 from effactor.programs._parallel import FirstSuccess, Race, check_programs
-from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5  # noqa: TC001
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
 
 if TYPE_CHECKING:
     from effactor.errors import BranchesFailed

@@ -16,7 +16,7 @@ from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.event_stream import Subscription
+    from effactor_interpreters.runtime.system.event_stream import EventListener
 
 FORMAT: Final = 1
 
@@ -71,7 +71,7 @@ class LiveRecording:
     def __init__(self, occurrences: list[Occurrence] | None = None) -> None:
         """Begin with what is known already."""
         self.occurrences: list[Occurrence] = list(occurrences or ())
-        self._subscription: Subscription | None = None
+        self._subscription: EventListener | None = None
         self._began = 0.0
 
     def listen(self, system: ActorSystem) -> None:

@@ -1,8 +1,4 @@
-"""The events of a system: as calls, as an iterator, and as OpenTelemetry spans.
-
-`trace_messages` needs the OpenTelemetry API alone. It takes the sender's context when the message
-is sent, because the handler runs in the context of its actor.
-"""
+"""The events of a system: call a function for each event, or iterate over the events."""
 
 from __future__ import annotations
 
@@ -12,22 +8,18 @@ import itertools
 from asyncio import CancelledError
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, Self, final
+from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import ref
 
 from effactor import events
 from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor_interpreters.fibers.signals import FATAL
-from effactor_interpreters.runtime.messages.outcomes import is_declared
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from opentelemetry.trace import TracerProvider
-
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -37,7 +29,7 @@ _ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
 _OF_MESSAGES: Final = frozenset(events.MessageEvent.__subclasses__())
 
 
-class Subscription:
+class EventListener:
     """A listener for events. As a context manager, it ends the subscription.
 
     Attributes:
@@ -77,8 +69,8 @@ class Events:
 
     def __init__(self, system: System) -> None:
         self._system = system
-        self._subscriptions: tuple[Subscription, ...] = ()
-        self._of_kind: dict[type[events.SystemEvent], tuple[Subscription, ...]] = {}
+        self._subscriptions: tuple[EventListener, ...] = ()
+        self._of_kind: dict[type[events.SystemEvent], tuple[EventListener, ...]] = {}
         self._streams: list[ref[EventStream]] = []
         self._over = False
         self.wanted: frozenset[type[events.SystemEvent]] = frozenset()  # no other kinds are made
@@ -86,7 +78,7 @@ class Events:
 
     def subscribe(
         self, listener: Callable[[Any], object], *kinds: type[events.SystemEvent]
-    ) -> Subscription:
+    ) -> EventListener:
         """Call a function for each event from now on.
 
         The function is called synchronously, so it must be fast. Its exceptions are logged by the
@@ -119,7 +111,7 @@ class Events:
                 )
             chosen |= {each for each in _ALL if issubclass(each, kind)}
         check_here(self._system, "subscribe")
-        subscription = Subscription(self, listener, frozenset(chosen) if kinds else _ALL)
+        subscription = EventListener(self, listener, frozenset(chosen) if kinds else _ALL)
         self._subscriptions += (subscription,)
         self._changed()
         return subscription
@@ -150,7 +142,7 @@ class Events:
             if stream is not None:
                 stream.end()
 
-    def unsubscribe(self, subscription: Subscription) -> None:
+    def unsubscribe(self, subscription: EventListener) -> None:
         """Remove a listener."""
         if subscription.ended:
             return
@@ -260,7 +252,7 @@ class EventStream:
 
     def __del__(self) -> None:
         """Close the stream: after `break`, no other code can do it."""
-        subscription: Subscription | None = getattr(self, "_subscription", None)
+        subscription: EventListener | None = getattr(self, "_subscription", None)
         if subscription is None or subscription.ended:
             return
         system = self._system
@@ -269,82 +261,3 @@ class EventStream:
             return
         with suppress(RuntimeError):  # garbage is collected on any thread; the loop may close
             system.loop.call_soon_threadsafe(subscription.cancel)
-
-
-def trace_messages(system: ActorSystem, provider: TracerProvider | None = None) -> Subscription:
-    """Make an OpenTelemetry span for each message that an actor of the system handles.
-
-    The parent is the span that is current where the message is sent; or that of the header
-    `traceparent`, if the message has one. The handler runs in the new span.
-
-    Args:
-        system: The actor system.
-        provider: Makes the tracer; None for OpenTelemetry's global one.
-
-    Returns:
-        The subscription. Its `cancel` ends the tracing; `with` ends it, too.
-
-    Raises:
-        ModuleNotFoundError: If the OpenTelemetry API is not installed.
-        RuntimeError: In another thread or event loop than the system's.
-    """
-    if not hasattr(system, "events"):
-        raise TypeError(f"trace_messages: system must be an ActorSystem, got {quoted(system)}")
-    return system.events.subscribe(_Tracing(provider), events.MessageEvent)
-
-
-@final
-class _Tracing:
-    """Listens to the events of messages."""
-
-    def __init__(self, provider: TracerProvider | None) -> None:
-        try:
-            from opentelemetry import context, propagate, trace
-        except ModuleNotFoundError as error:
-            raise ModuleNotFoundError(
-                "trace_messages needs OpenTelemetry: pip install 'effactor[otel]'", name=error.name
-            ) from None
-        self._context, self._propagate, self._trace = context, propagate, trace
-        self._tracer = trace.get_tracer("effactor", tracer_provider=provider)
-        self._outside = context.create_key("effactor-outside")  # the context before the message
-
-    def __call__(self, event: events.MessageEvent) -> None:
-        envelope: Any = event.envelope  # which keeps what belongs to its message
-        if isinstance(event, events.Sent):
-            here = self._context.get_current()
-            headers = envelope.headers
-            envelope.sent_in = self._propagate.extract(headers, here) if headers else here
-        elif isinstance(event, events.Delivered):
-            self._begin(event, envelope)
-        elif envelope.traced_by is not None:
-            self._end(event, envelope.traced_by)
-
-    def _begin(self, event: events.Delivered, envelope: Any) -> None:
-        span = envelope.traced_by  # a message that was stashed has one
-        if span is None:
-            attributes = {
-                "effactor.actor": event.target,
-                "effactor.seconds_waited": event.at - envelope.sent,
-            }
-            if event.sender is not None:
-                attributes["effactor.sender"] = event.sender
-            name = f"handle {type(event.message).__name__}"
-            span = self._tracer.start_span(name, envelope.sent_in, attributes=attributes)
-            envelope.traced_by = span
-        # After a message that was stashed or refused, its context is still the current one.
-        before = self._context.get_current()
-        outside = self._context.get_value(self._outside, before)
-        outside = before if outside is None else outside
-        within = self._trace.set_span_in_context(span, envelope.sent_in)
-        _ = self._context.attach(self._context.set_value(self._outside, outside, within))
-
-    def _end(self, event: events.MessageEvent, span: Any) -> None:
-        error = getattr(event, "error", None)
-        if error is not None:
-            span.record_exception(error)
-            if not is_declared(event.message, error):
-                span.set_status(self._trace.StatusCode.ERROR, str(error))
-        span.end()
-        if self._trace.get_current_span() is span:  # a drop may be heard of outside of the actor
-            outside: Any = self._context.get_value(self._outside)
-            _ = self._context.attach(outside)
