@@ -13,7 +13,7 @@ import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle, WaitQueue
 from effactor.programs._exits import FailedWith, Succeeded
-from effactor.programs._operation import Operation
+from effactor.programs._operation import InternalOperation
 from effactor.programs._typevars import A, A_co, E_co
 
 if TYPE_CHECKING:
@@ -130,7 +130,7 @@ class Deferred(Handle, Generic[A, E]):
 
 
 @structure.slotted
-class DeferredGet(Operation[A_co, E_co]):
+class DeferredGet(InternalOperation[A_co, E_co]):
     """Wait until a deferred is completed."""
 
     deferred: Deferred[Any, Any]
@@ -141,7 +141,7 @@ class DeferredGet(Operation[A_co, E_co]):
 
 
 @structure.slotted
-class DeferredComplete(Operation[bool]):
+class DeferredComplete(InternalOperation[bool]):
     """Complete a deferred, unless it is completed."""
 
     deferred: Deferred[Any, Any]
@@ -156,7 +156,7 @@ class DeferredComplete(Operation[bool]):
 
 
 @structure.slotted
-class DeferredIsDone(Operation[bool]):
+class DeferredIsDone(InternalOperation[bool]):
     """Return whether a deferred is complete."""
 
     deferred: Deferred[Any, Any]

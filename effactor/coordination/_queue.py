@@ -11,7 +11,7 @@ from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle
 from effactor.coordination._queue_rules import QueueRules
-from effactor.programs._operation import Operation
+from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
@@ -161,7 +161,7 @@ def _is_nothing(size: int) -> bool:
 
 
 @structure.slotted
-class QueuePut(Operation[None]):
+class QueuePut(InternalOperation[None]):
     """Add an item to a queue."""
 
     queue: Queue[Any]
@@ -175,7 +175,7 @@ class QueuePut(Operation[None]):
 
 
 @structure.slotted
-class QueueGet(Operation[A_co]):
+class QueueGet(InternalOperation[A_co]):
     """Take the next item of a queue."""
 
     queue: Queue[Any]
@@ -186,7 +186,7 @@ class QueueGet(Operation[A_co]):
 
 
 @structure.slotted
-class QueueDone(Operation[None]):
+class QueueDone(InternalOperation[None]):
     """Mark one taken item as finished."""
 
     queue: Queue[Any]
@@ -197,7 +197,7 @@ class QueueDone(Operation[None]):
 
 
 @structure.slotted
-class QueueJoin(Operation[None]):
+class QueueJoin(InternalOperation[None]):
     """Wait until every item of a queue is finished."""
 
     queue: Queue[Any]
@@ -208,7 +208,7 @@ class QueueJoin(Operation[None]):
 
 
 @structure.slotted
-class QueueSize(Operation[int]):
+class QueueSize(InternalOperation[int]):
     """Return the number of items in a queue."""
 
     queue: Queue[Any]

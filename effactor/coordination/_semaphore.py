@@ -16,7 +16,7 @@ import effactor.programs._structure as structure
 from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle, WaitQueue
-from effactor.programs._operation import Operation
+from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, E, E_co, F, F_co
@@ -181,7 +181,7 @@ class WithPermits(Composite[A_co, E_co, F_co]):
 
 
 @structure.slotted
-class SemaphoreAcquire(Operation[None]):
+class SemaphoreAcquire(InternalOperation[None]):
     """Wait for permits."""
 
     semaphore: Semaphore
@@ -193,7 +193,7 @@ class SemaphoreAcquire(Operation[None]):
 
 
 @structure.slotted
-class SemaphoreRelease(Operation[None]):
+class SemaphoreRelease(InternalOperation[None]):
     """Release permits."""
 
     semaphore: Semaphore
@@ -205,7 +205,7 @@ class SemaphoreRelease(Operation[None]):
 
 
 @structure.slotted
-class SemaphoreAvailable(Operation[int]):
+class SemaphoreAvailable(InternalOperation[int]):
     """Return the number of available permits."""
 
     semaphore: Semaphore

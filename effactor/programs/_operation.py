@@ -45,7 +45,10 @@ class Operation(Program[R_co, E_co]):
 
 
 class InternalOperation(Operation[R_co, E_co]):
-    """A step of forks, scopes or streams. Handlers do not get it: it must run where it stands."""
+    """A step of forks, scopes, streams or coordination. Handlers do not get it.
+
+    It must run where it stands: a wait between `acquire` and its bracket would lose the permit.
+    """
 
     __slots__ = ()
 

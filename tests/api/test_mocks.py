@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pydoc
 from typing import Any
-from unittest.mock import AsyncMock, create_autospec
+from unittest.mock import AsyncMock, create_autospec, patch
 
 import pytest
 
@@ -60,3 +60,9 @@ async def test_a_mock_of_a_system_has_the_methods_for_users() -> None:
         assert await clerk.ask("tea") == 3
     with pytest.raises(AttributeError):
         system.forget_run(None)
+
+
+def test_a_method_of_a_system_can_be_patched() -> None:
+    system = ActorSystem()
+    with patch.object(system, "waiting_messages", return_value={"/a": 3}):
+        assert system.waiting_messages() == {"/a": 3}

@@ -39,6 +39,7 @@ from effactor import (
     scoped,
     traverse,
 )
+from effactor.coordination import Queue, Semaphore
 from effactor.errors import NoInterpreter, Timeout
 from effactor.interpreters import dry_run, step
 from effactor.programs import Ask, AskEphemeral, Call, Operation, Sleep, Stop, Tell, acquire_release
@@ -278,3 +279,18 @@ def untyped(function: Any, *arguments: Any) -> Any:
 def test_bad_input(wrong: Callable[[], object], text: str) -> None:
     with pytest.raises(TypeError, match=re.escape(text)):
         wrong()
+
+
+async def test_a_handler_that_waits_loses_no_permit_and_no_job(system: ActorSystem) -> None:
+    def and_wait(operation: Operation[object]) -> Program[object]:
+        return operation.tap(lambda _: free_sleep(1))
+
+    def hurried(work: Program[object]) -> Program[object]:
+        return handle(Operation)(and_wait)(work).timeout(0.5).attempt()
+
+    permits, jobs = Semaphore(1), Queue[int]()
+    held = hurried(permits.with_permit(pure(None)))
+    assert await system.run_free(held.then(permits.available())) == 1
+    await system.run_free(
+        jobs.put(1).then(hurried(jobs.process(pure))).then(jobs.join().timeout(60))
+    )

@@ -89,8 +89,12 @@ class ActorSystem:
         world: The world in which the system runs; None means the running event loop.
     """
 
-    # So that `system.ask_timeout = 1` raises an error, instead of having no effect.
-    __slots__ = ("__weakref__", "_system")
+    # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
+    @override
+    def __setattr__(self, name: str, value: object) -> None:
+        if name in {"ask_timeout", "broker", "slow", "strategy"}:
+            raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
+        super().__setattr__(name, value)
 
     def __init__(
         self,

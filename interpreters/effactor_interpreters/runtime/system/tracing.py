@@ -6,7 +6,7 @@ because the handler runs in the context of its actor.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any
 
 from effactor import events
 from effactor._arguments import check_type
@@ -40,7 +40,6 @@ def trace_messages(system: ActorSystem, provider: TracerProvider | None = None) 
     return system.events.subscribe(_Tracing(provider), events.MessageEvent)
 
 
-@final
 class _Tracing:
     """Listens to the events of messages."""
 
@@ -58,8 +57,7 @@ class _Tracing:
     def __call__(self, event: events.MessageEvent) -> None:
         envelope: Any = event.envelope  # which keeps what belongs to its message
         if isinstance(event, events.Sent):
-            here = self._context.get_current()
-            headers = envelope.headers
+            here, headers = self._context.get_current(), envelope.headers
             envelope.sent_in = self._propagate.extract(headers, here) if headers else here
         elif isinstance(event, events.Delivered):
             self._begin(event, envelope)
@@ -69,10 +67,8 @@ class _Tracing:
     def _begin(self, event: events.Delivered, envelope: Any) -> None:
         span = envelope.traced_by  # a message that was stashed has one
         if span is None:
-            attributes = {
-                "effactor.actor": event.target,
-                "effactor.seconds_waited": event.at - envelope.sent,
-            }
+            waited = event.at - envelope.sent
+            attributes = {"effactor.actor": event.target, "effactor.seconds_waited": waited}
             if event.sender is not None:
                 attributes["effactor.sender"] = event.sender
             name = f"handle {type(event.message).__name__}"
