@@ -94,7 +94,6 @@ def pool(
         A value for `spawn`; it can be used several times.
 
     Raises:
-        TypeError: If an argument has a wrong type.
         ValueError: If *size* is below 1.
     """
     from effactor.programs._operation import check_spawn

@@ -61,7 +61,6 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             kwargs: Arguments for `Actor`.
 
         Raises:
-            TypeError: If `card`, `time_limit` or `retries` has a wrong type.
             ValueError: If `time_limit` is negative or not finite, or `retries` a negative number.
         """
         super().__init_subclass__(**kwargs)

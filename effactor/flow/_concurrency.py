@@ -202,7 +202,6 @@ def at_least(needed: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
         interrupts the others at once and fails with `BranchesFailed`.
 
     Raises:
-        TypeError: If *needed* is not a whole number, or one of *flows* is not a flow.
         ValueError: If *needed* is less than 1 or more than there are flows, or there is not a flow.
     """
     given = all_flows("at_least", flows)

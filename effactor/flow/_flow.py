@@ -78,9 +78,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow that returns the output of the second flow.
-
-        Raises:
-            TypeError: If *next* has a wrong type.
         """
         if isinstance(next, type) or not callable(next):
             a_flow("flat_map", "next", next)
@@ -144,9 +141,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             The new flow.
-
-        Raises:
-            TypeError: If *predicate* cannot be called, or another argument is not a flow.
         """
         a_function("branch_on", "predicate", predicate, "true or false")
         a_flow("branch_on", "then", then)
@@ -203,9 +197,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
         Returns:
             A flow with the same output.
-
-        Raises:
-            TypeError: If *side* is not a flow, or *when* cannot be called.
         """
         a_flow("divert_to", "side", side)
         return nodes.DivertTo(self, side, a_function("divert_to", "when", when, "true or false"))
@@ -291,7 +282,6 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow that returns the first successful output, or fails with the last failure.
 
         Raises:
-            TypeError: If *schedule* has a wrong type.
             ValueError: If it is a negative number.
         """
         return nodes.Retry(self, checked_schedule("retry", schedule))

@@ -40,7 +40,6 @@ class LoggingMiddleware(Middleware):
         level: The log level of replies, such as `logging.DEBUG` or `"DEBUG"`.
 
     Raises:
-        TypeError: If *logger* is neither.
         ValueError: If *level* is unknown.
     """
 

@@ -199,7 +199,6 @@ def free_ask_stream(
         A program that returns the `Replies` at once.
 
     Raises:
-        TypeError: If an argument has a wrong type.
         ValueError: If *credits* is below 1, or *timeout* is negative or NaN.
     """
     a_ref("free_ask_stream", ref)

@@ -139,9 +139,6 @@ def bracket(
 
     Returns:
         A program that ends with the result, failure or defect of the use, after the release.
-
-    Raises:
-        TypeError: If *acquire* is not a program, or another argument is not a function.
     """
     source = structure.a_program("bracket", "acquire", acquire)
     structure.a_function("bracket", "use", use, "a program that uses the resource")

@@ -158,7 +158,6 @@ def free_ask(
         the handler raised another exception.
 
     Raises:
-        TypeError: If an argument has a wrong type.
         ValueError: If *timeout* is negative or NaN.
     """
     lives = not is_callable(target)

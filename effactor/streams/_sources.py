@@ -63,9 +63,6 @@ def received(topic: Topic[M] | Subscription[M]) -> Stream[M]:
     Args:
         topic: The topic, or a `Subscription`. With a group, a message is acknowledged after the
             last step of the stream.
-
-    Raises:
-        TypeError: If it is neither.
     """
     return Source(subscription_of("received", topic))
 

@@ -223,9 +223,6 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 
         Returns:
             A program that returns the number of items.
-
-        Raises:
-            TypeError: If *sink* has a wrong type.
         """
         sending(sink)
         return SendTo(self, sink)

@@ -44,9 +44,6 @@ class Registry(Mapping[str, Any]):
         Args:
             sources: Modules, mappings of names to objects, or other registries.
             objects: More objects, by name.
-
-        Raises:
-            TypeError: If a source has a wrong type.
         """
         self._given: dict[str, Any] = {}  # by the names that somebody chose
         self._found: dict[str, Any] = {}  # by qualified names

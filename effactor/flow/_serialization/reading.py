@@ -58,7 +58,6 @@ def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
 
     Raises:
         BadFlow: If it is not a valid flow. The error lists the problems with their places.
-        TypeError: If *registry* has a wrong type.
     """
     reading = Reading(registry_of("from_dict", registry))
     problem = endless_data(data)

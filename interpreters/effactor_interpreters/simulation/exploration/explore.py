@@ -156,7 +156,6 @@ class Failure:
             The page.
 
         Raises:
-            TypeError: If *redact* is neither.
             ValueError: If *redact* is not a valid regular expression.
         """
         with without(redact):
