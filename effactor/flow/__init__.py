@@ -9,7 +9,6 @@ from effactor.flow._flow import Flow
 from effactor._lazy import public_names
 from effactor.flow._checking import Problem, check
 from effactor.flow._concurrency import (
-    QuorumResult,
     at_least,
     broadcast,
     first_success,
@@ -26,6 +25,7 @@ from effactor.flow._nodes import (
     LoopExhausted,
     NoBranch,
 )
+from effactor.flow.quorum import QuorumResult
 
 if TYPE_CHECKING:
     from effactor.flow._mermaid import to_mermaid

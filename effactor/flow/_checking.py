@@ -20,9 +20,9 @@ from effactor.agents._agent import AgentActor
 from effactor.agents._card import types_of
 from effactor.flow._arguments import a_flow, is_flow
 from effactor.flow._chains import as_read, before, chain_of, inside, place_of
-from effactor.flow._concurrency import QuorumResult
 from effactor.flow._nodes import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
+from effactor.flow.quorum import QuorumResult
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

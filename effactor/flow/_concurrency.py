@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from typing_extensions import TypeVar
 
@@ -15,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from effactor.flow._flow import Flow
+    from effactor.flow.quorum import QuorumResult
 
 I = TypeVar("I")  # noqa: E741 - for input
 O = TypeVar("O")  # noqa: E741 - for output
@@ -28,7 +28,6 @@ O2 = TypeVar("O2")
 O3 = TypeVar("O3")
 O4 = TypeVar("O4")
 O5 = TypeVar("O5")
-O_co = TypeVar("O_co", covariant=True)
 
 
 # Here and below, up to five flows have a type variable each: mypy joins the outputs of `*flows`
@@ -158,20 +157,6 @@ def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
         ValueError: If there are fewer than two flows.
     """
     return FirstSuccess(all_flows("first_success", flows, 2))
-
-
-# Not slots: in Python 3.11 `QuorumResult[int](...)` fails for frozen generics with slots.
-@dataclass(frozen=True)
-class QuorumResult(Generic[O_co]):
-    """The result of `at_least`: enough flows have succeeded.
-
-    Attributes:
-        succeeded: The outputs of the successful flows, in the order of the flows.
-        failed: The failures of the others, in the same order.
-    """
-
-    succeeded: tuple[O_co, ...]
-    failed: tuple[Exception, ...] = ()
 
 
 @overload

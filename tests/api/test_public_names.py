@@ -76,7 +76,7 @@ def test_all_other_modules_begin_with_an_underscore() -> None:
     found = {each.name for each in pkgutil.walk_packages(effactor.__path__, "effactor.")}
     assert {name for name in found if "._" not in name} == {
         *(module.__name__ for module in (*HOMES, *COMPAT)),
-        *("effactor.cli", "effactor.compat", "effactor.consistency.models"),
+        *("effactor.cli", "effactor.compat", "effactor.consistency.models", "effactor.flow.quorum"),
     }
 
 

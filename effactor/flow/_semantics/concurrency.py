@@ -25,8 +25,8 @@ from effactor._quoting import quoted
 from effactor.agents._task import Task, a_result
 from effactor.errors import BranchesFailed, HandlerFailed
 from effactor.flow._chains import name_of
-from effactor.flow._concurrency import QuorumResult
 from effactor.flow._semantics.steps import is_pair, test
+from effactor.flow.quorum import QuorumResult
 from effactor.programs._conversions import from_result
 from effactor.programs._do import program
 from effactor.programs._environment import free_log

@@ -15,8 +15,8 @@ from typing import Any, Final, TypeAlias
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.flow._concurrency import QuorumResult
 from effactor.flow._flow import Flow
+from effactor.flow.quorum import QuorumResult
 
 Names: TypeAlias = "Registry | Mapping[str, Any] | ModuleType"
 """A registry, a mapping of names to objects, or a module."""

@@ -1,0 +1,23 @@
+"""`QuorumResult`. Import it from `effactor.flow`.
+
+The module has no underscore because the README of everything-is-an-actor imports it by this name.
+"""
+
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+O_co = TypeVar("O_co", covariant=True)
+
+
+# Not slots: in Python 3.11 `QuorumResult[int](...)` fails for frozen generics with slots.
+@dataclass(frozen=True)
+class QuorumResult(Generic[O_co]):
+    """The result of `at_least`: enough flows have succeeded.
+
+    Attributes:
+        succeeded: The outputs of the successful flows, in the order of the flows.
+        failed: The failures of the others, in the same order.
+    """
+
+    succeeded: tuple[O_co, ...]
+    failed: tuple[Exception, ...] = ()
