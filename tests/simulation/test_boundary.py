@@ -103,10 +103,10 @@ def test_a_clock_shows_virtual_time(name: str) -> None:
 
 def test_a_date_of_a_simulation_is_an_ordinary_date() -> None:
     def looks() -> tuple[Any, ...]:
-        date: Any = by_name.dt.date
+        date = by_name.dt.date
         made = date.today(), date(2001, 2, 3), date.fromisoformat("2001-02-03")
         kinds = {type(each) for each in made}
-        return kinds, isinstance(BEGIN, date), date in kinds
+        return kinds, isinstance(BEGIN, date), date in kinds  # pyright: ignore[reportUnnecessaryIsInstance]
 
     assert in_a_handler(looks) == ({type(BEGIN.date())}, True, True)
 
