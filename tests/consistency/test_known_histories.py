@@ -146,3 +146,14 @@ REGISTERS: dict[str, tuple[str, list[Event]]] = {
 def test_the_registers_of_jepsen(name: str) -> None:
     verdict, events = REGISTERS[name]
     assert linearizable(history_of(*events), models.cas_register(0)).verdict == verdict
+
+
+@pytest.mark.parametrize(("seen", "verdict"), [(0, "ok"), (1, "ok"), (2, "ok"), (3, "violated")])
+def test_each_of_two_equal_operations_without_a_reply_may_take_effect(
+    seen: int, verdict: str
+) -> None:
+    history = history_of(
+        *[("A", models.Add(1)), ("B", models.Add(1)), ("A", "?"), ("B", "?")],
+        *[("C", Read()), ("C", "->", seen)],
+    )
+    assert linearizable(history, models.counter()).verdict == verdict
