@@ -129,8 +129,10 @@ def handle(*entries: Any) -> Any:
     level. So a handler can pass on an effect with `perform(effect)`.
 
     `handle(Ask)(function)(program)` does the same for a built-in operation, and `handle(Operation)`
-    for every operation. An operation is a program, so the function can return it, or a program that
-    contains it. The outer handlers then get the operation, and at last the interpreter.
+    for all those that `Operation` describes.
+
+    An operation is a program, so the function can return it, or a program that contains it. The
+    outer handlers then get the operation, and at last the interpreter.
 
     With six or more handlers, mypy may miss an unhandled effect. To avoid this, use groups, which
     are also one level: `handle(handle(a, b, c), handle(d, e, f))`.

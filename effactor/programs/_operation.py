@@ -19,8 +19,9 @@ class Operation(Program[R_co, E_co]):
     """Base class of all operations. An operation is a program.
 
     `handle(Ask)(function)(program)` gives each `Ask` of a program to *function*, and
-    `handle(Operation)` every operation. To create operations, use `free_ask` and the like, which
-    check their arguments. Do not change the fields of an operation: a program may run again.
+    `handle(Operation)` every operation except the steps of forks, streams, queues, semaphores and
+    deferreds. To create operations, use `free_ask` and the like, which check their arguments. Do
+    not change the fields of an operation: a program may run again.
     """
 
     __slots__ = ()

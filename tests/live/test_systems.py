@@ -76,7 +76,7 @@ def test_without_a_loop_a_system_says_what_it_needs() -> None:
         spawning.send(None)
 
 
-@pytest.mark.parametrize("name", ["strategy", "ask_timeout", "name"])
+@pytest.mark.parametrize("name", ["strategy", "ask_timeout", "dispatchers", "name"])
 def test_a_setting_cannot_be_assigned_later(name: str) -> None:
     system = ActorSystem("bank")
     with pytest.raises(AttributeError, match=name):

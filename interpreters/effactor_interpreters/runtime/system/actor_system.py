@@ -92,7 +92,7 @@ class ActorSystem:
     # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
     @override
     def __setattr__(self, name: str, value: object) -> None:
-        if name in {"ask_timeout", "broker", "slow", "strategy"}:
+        if name in {"ask_timeout", "broker", "dispatchers", "slow", "strategy"}:
             raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
         super().__setattr__(name, value)
 
