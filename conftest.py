@@ -40,7 +40,8 @@ from typing import TYPE_CHECKING
 import hanging
 import pytest
 from effort import scaled
-from hypothesis import settings
+from hypothesis import given, settings
+from hypothesis import strategies as st
 from sessions import ENVIRONMENT, plugin_options
 from sybil import Document, Example, Sybil
 from sybil.evaluators.python import PythonEvaluator
@@ -75,6 +76,9 @@ def pytest_configure() -> None:
 
 def pytest_collection_finish() -> None:
     """Spare the garbage collector what stays until the end: thousands of tests, and all modules."""
+    # Hypothesis's first test asks the collector who holds its generator, and warns if that is
+    # frozen. It does so only with the settings that it has where the variable CI is set.
+    given(st.none())(lambda _: None)()
     _ = gc.collect()
     gc.freeze()
 
