@@ -42,6 +42,7 @@ Kind = Literal[
     "cancel",
     "timer",
     "wake",
+    "io",
     "stash",
     "unstash",
     "unstashed",
@@ -125,6 +126,8 @@ def sentence(record: TraceRecord) -> str:
             return f"start {target}"
         case "wake":
             return "continues"
+        case "io":
+            return str(subject)
         case "started":
             return "reports its start"
         case "restart":

@@ -114,7 +114,7 @@ class Recording:
 _EVENTS: Final[frozenset[Kind]] = frozenset(
     (
         *("begin", "start", "started", "tell", "ask", "reply", "failure"),
-        *("timer", "stop", "unstashed", "wake"),
+        *("timer", "stop", "unstashed", "wake", "io"),
     )
 )
 

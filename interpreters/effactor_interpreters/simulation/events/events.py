@@ -394,6 +394,39 @@ class Beginning(Event):
         return f"{short(self.target)} began"
 
 
+class Arrival(Event):
+    """Something outside of the event loop is done: a packet arrives, or a thread's work ends.
+
+    Its subject says what happened, in the past tense. Like a message it takes no time, and may be
+    late.
+
+    Attributes:
+        action: Lets it happen.
+        ways: All ways in which it may happen, itself included; the default first. One of them does.
+        is_prompt: Whether the next turn of a live loop would see it. Else, by default, it comes
+            when nothing is ready any more.
+    """
+
+    __slots__ = ("action", "is_prompt", "ways")
+
+    action: Callable[[], object]
+    is_prompt: bool
+    ways: list[Arrival]
+
+    @property
+    @override
+    def kind(self) -> Kind:
+        return "io"
+
+    @override
+    def happen(self, world: SimulatedWorld) -> None:
+        self.action()
+
+    @override
+    def describe(self) -> str:
+        return str(self.subject)
+
+
 class Firing(Event):
     """A timer fires.
 

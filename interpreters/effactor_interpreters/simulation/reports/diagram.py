@@ -252,7 +252,7 @@ DRAWN: Final = 100
 """Characters of a line, if there is room."""
 _NAMED: Final = 3
 ARROWS: Final = frozenset({"ask", "tell", "reply", "failure", "start", "started", "stop"})
-SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "crash", "restart", "fault"}
+SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "io", "crash", "restart", "fault"}
 
 
 def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = DRAWN) -> list[str]:
@@ -378,7 +378,7 @@ def note(record: TraceRecord) -> str:
         return "* crashes"
     if record.kind in {"begin", "wake"}:
         return "* begins" if record.kind == "begin" else "* continues"
-    if record.kind == "fault":
+    if record.kind in {"fault", "io"}:
         return f"* {record.subject}"
     if record.kind == "failure":
         return f"* fails with {brief(record.subject)}"

@@ -78,12 +78,14 @@ class Options:
         deviations: For each choice that was not the default: number of the record,
             event, default event.
         has_beaten: Whether a timer has fired while something else was under way.
+        left_out: The rules of thumb by which orders or outcomes were not offered, in words.
         until: Virtual time, in nanoseconds, after which no timer may fire.
     """
 
     def __init__(self, world: SimulatedWorld) -> None:
         self.deviations: list[tuple[int, Event, Event]] = []
         self.has_beaten: bool = False
+        self.left_out: dict[str, None] = {}
         self.until: int = sys.maxsize
         self._world = world
         self._deviated_after: list[int] = []  # steps
@@ -107,6 +109,9 @@ class Options:
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
         if world.wake_ups.ready:
             ready = world.wake_ups.among(ready)
+        if world.arrivals:
+            ready += world.arrivals
+            ready += [way for arrival in world.arrivals for way in arrival.ways[1:]]
         late: list[Event] = []
         if faults is not None:
             ready, late = faults.sift(ready)

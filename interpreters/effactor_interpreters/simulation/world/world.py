@@ -53,6 +53,7 @@ from effactor_interpreters.runtime.shutdown.gate import abandon
 from effactor_interpreters.runtime.system.registry import Names
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
+    Arrival,
     Beginning,
     Delivery,
     Event,
@@ -139,6 +140,7 @@ class SimulatedWorld:
         chance: All random numbers, those of the chooser excepted.
         clocks: What time it is for whom.
         timers: Those that are set.
+        arrivals: The packets and the like that have not arrived, each in its default way.
         under_way: All else that may happen.
         crashes: Crashes actors and starts them again.
         rounds: Counts the rounds since the scenario began to wait.
@@ -194,6 +196,7 @@ class SimulatedWorld:
         self.clocks: Clocks = Clocks(self)
         self.timers: Timers = Timers()
         self.under_way: InFlight = InFlight(delivery)
+        self.arrivals: list[Arrival] = []
         self.wake_ups: WakeUps = WakeUps()
         self.origin: int = 0
         self.crashes: Crashes = Crashes(self)
@@ -356,6 +359,24 @@ class SimulatedWorld:
         self.wake_ups.add(
             WakeUp(self.origin, self._seq, key, source, owner, callback, place, is_callback=True)
         )
+
+    def expect(
+        self, source: str, target: str, ways: dict[str, Callable[[], object]], *, prompt: bool
+    ) -> None:
+        """Let something outside of the loop happen in a later step, see `Arrival`.
+
+        Args:
+            ways: What may happen, by its words. All but the first need a `max_delay` above 0,
+                because in them a part is late.
+        """
+        events: list[Arrival] = []
+        seq, key = self.number(), self.numbered((source, "io"))
+        for number, (words, action) in enumerate(ways.items()):
+            event = Arrival(self.origin, seq, (number, *key), source, target, words)
+            event.action, event.is_prompt, event.ways = action, prompt, events
+            events.append(event)
+        if not self._ended:
+            self.arrivals.append(events[0])
 
     def numbered(self, what: Key) -> Key:
         """Number what has the same name."""
@@ -636,7 +657,8 @@ class SimulatedWorld:
     def pending(self) -> list[Event]:
         """List all that may still happen, now or later."""
         timers = [Firing(timer) for timer in self.timers.pending()]
-        return [*self.wake_ups.ready, *self.under_way.pending(), *timers]
+        ways = [way for arrival in self.arrivals for way in arrival.ways]
+        return [*self.wake_ups.ready, *self.under_way.pending(), *ways, *timers]
 
     def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         """Call a function for `free_call`, or what the scenario has put in its place."""
@@ -739,6 +761,8 @@ class SimulatedWorld:
             self.rounds.fires(event.timer, early=event.is_early)
         elif type(event) is WakeUp:
             self.wake_ups.ready.remove(event)
+        elif type(event) is Arrival:
+            self.arrivals.remove(event.ways[0])
         else:
             self.under_way.over(event, happened=True)
         if self.injector is not None:
