@@ -344,9 +344,8 @@ def test_tasks_are_named_after_their_coroutines_by_who_makes_them() -> None:
 
     async def fetch() -> str:
         await asyncio.sleep(0)
-        task = asyncio.current_task()
-        assert task is not None
-        return task.get_name()
+        task: Any = asyncio.current_task()
+        return str(task.effactor_path[1:])
 
     async def load() -> tuple[str, ...]:
         return tuple(await asyncio.gather(fetch(), fetch()))

@@ -16,6 +16,7 @@ import inspect
 import multiprocessing.process
 import os
 import random
+import signal
 import socket
 import subprocess
 import sys
@@ -56,7 +57,7 @@ _SOCKET_METHODS: Final = (
 )
 _PROCESSES: Final = (
     *("system", "fork", "forkpty", "posix_spawn", "posix_spawnp"),
-    *("execv", "execve", "_exit"),
+    *("execv", "execve", "_exit", "kill", "killpg"),
 )
 _NAME_SERVICE: Final = (
     *("getaddrinfo", "gethostbyname", "gethostbyname_ex"),
@@ -243,6 +244,9 @@ def _guarded() -> Generator[None]:
 
 
 def _install(patches: Patches) -> None:
+    from effactor_interpreters.simulation.sandbox.loop import stand_in
+
+    stand_in(patches)
     clocks.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
     entropy.install(patches)
@@ -259,6 +263,7 @@ def _install(patches: Patches) -> None:
     for name in _PROCESSES:
         if hasattr(os, name):
             refuse(os, name)
+    refuse(signal, "raise_signal")
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
     refuse(_thread, "start_new_thread", "start_new_thread")

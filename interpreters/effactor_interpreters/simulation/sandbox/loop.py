@@ -16,7 +16,11 @@ Invariants:
 
 * Nothing depends on addresses: futures and tasks hash by a number, because asyncio keeps them in
   sets. A task's path comes from its coroutine and its maker, and is the same in every schedule.
-* Sockets, subprocesses, signals and executors raise `EscapedEffect`, and so does a nested run.
+* While a campaign runs, `asyncio.Task` and `asyncio.Future` name our subclasses (`stand_in`), so
+  that this holds for what a constructor makes too. On any other loop they do nothing of their own.
+* An error that reaches the default exception handler is a finding. One that a handler of the user's
+  takes is none.
+* Sockets, subprocesses and executors raise `EscapedEffect`, and so does a nested run.
 * After `shut`, nothing is scheduled any more.
 
 Rejected:
@@ -33,8 +37,9 @@ import asyncio
 import logging
 import math
 import sys
+from abc import ABCMeta
+from asyncio import Future, Task
 from collections import deque
-from contextvars import Context, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple
 from weakref import ref
@@ -53,13 +58,15 @@ from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+    from contextvars import Context
 
+    from effactor_interpreters.simulation.sandbox.patches import Patches
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
-_LOG = logging.getLogger("effactor.simulation")
+_LOG = logging.getLogger("asyncio")
 
 _CALLBACKS_PER_STEP: Final = 100_000
 
@@ -74,65 +81,55 @@ _END_OF_SLEEP: Final[Any] = getattr(asyncio.futures, "_set_result_unless_cancell
 _NESTED: Final = 3
 """So many names of tasks, each made by the one before, stand in a task's name."""
 
+A_CALLBACK: Final = "a callback"
+"""Who has failed, for an error that reached the exception handler without a task."""
 
-class Callback:
-    """A ready callback, with the interface of asyncio.Handle."""
+_STEPS: Final = ("", "task_wakeup", "__step", "__wakeup")
+"""Names of the methods by which a task goes on; in C, one of them has none."""
 
-    __slots__ = ("_args", "_callback", "_cancelled", "_context")
 
-    def __init__(self, callback: Any, args: tuple[Any, ...], context: Context | None) -> None:
-        self._callback = callback
-        self._args = args
-        self._context = copy_context() if context is None else context
-        self._cancelled = False
+class Callback(asyncio.Handle):
+    """A ready callback."""
 
-    def cancel(self) -> None:
-        """Make sure that it never runs."""
-        self._cancelled = True
+    __slots__ = ()
 
-    def cancelled(self) -> bool:
-        """Tell whether it was cancelled."""
-        return self._cancelled
+    _callback: Any
+    _context: Context
+    _loop: SimulatedLoop
 
     @property
     def function(self) -> Any:
         """What it calls."""
         return self._callback
 
-    def get_context(self) -> Context:
+    def get_context(self) -> Context:  # pyright: ignore[reportImplicitOverride] - only from 3.12
         """Return the context it runs in."""
         return self._context
 
     def run(self) -> None:
-        """Run it, unless it was cancelled."""
-        if not self._cancelled:
-            self._context.run(self._callback, *self._args)
+        """Run it, unless it was cancelled. An error of effactor's own callbacks ends the step."""
+        if self._cancelled:
+            return
+        function = self._callback
+        try:
+            self._context.run(function, *self._args)
+        except (Exception, asyncio.CancelledError) as error:
+            inner = error.__traceback__ and error.__traceback__.tb_next
+            if inner and inner.tb_frame.f_code.co_filename.startswith(OWN_FOLDERS):
+                raise
+            message = f"Exception in callback {getattr(function, '__qualname__', function)}()"
+            self._loop.call_exception_handler(
+                {"message": message, "exception": error, "handle": self}
+            )
 
 
-class TimerCallback(Callback):
-    """A callback that waits for its time, with the interface of asyncio.TimerHandle."""
+class TimerCallback(Callback, asyncio.TimerHandle):
+    """A callback that waits for its time."""
 
-    __slots__ = ("_when", "timer")
-
-    def __init__(
-        self, when: float, callback: Any, args: tuple[Any, ...], context: Context | None
-    ) -> None:
-        super().__init__(callback, args, context)
-        self._when = when
-        self.timer: VirtualTimer | None = None
-
-    def when(self) -> float:
-        """Return its time, in seconds of the loop's clock."""
-        return self._when
-
-    @override
-    def cancel(self) -> None:
-        super().cancel()
-        if self.timer is not None:
-            self.timer.cancel()
+    timer: VirtualTimer | None = None
 
 
-class SimulatedFuture(asyncio.Future[Any]):
+class SimulatedFuture(Future[T], metaclass=ABCMeta):
     """A future whose place in a set does not depend on its address.
 
     asyncio keeps futures and tasks in sets (TaskGroup, `wait`), and wakes them in the
@@ -143,25 +140,50 @@ class SimulatedFuture(asyncio.Future[Any]):
     def __hash__(self) -> int:
         return _number(self)
 
+    @classmethod
+    @override
+    def __subclasshook__(cls, other: type) -> bool:
+        return (Future if cls is SimulatedFuture else cls) in other.__mro__
 
-class SimulatedTask(asyncio.Task[T]):
+
+class SimulatedTask(Task[T], metaclass=ABCMeta):
     """A task whose place in a set does not depend on its address.
 
+    Any task counts as an instance, and gets these attributes from `SimulatedLoop.adopt`.
+
     Attributes:
-        path: Its name, as the path of an actor.
-        owner: Path of the actor or run that it works for, or that of the scenario.
-        maker: Path of its creator, until its first step is scheduled. Then empty.
+        effactor_path: Its name, as the path of an actor.
+        effactor_owner: Path of the actor or run that it works for, or that of the scenario.
+        effactor_maker: Path of its creator, until its first step is scheduled. Then empty.
     """
 
-    def __init__(self, work: Any, path: str, owner: str, maker: str, **options: Any) -> None:
-        self.path: str = path  # first: asyncio schedules it before that has ended
-        self.owner: str = owner
-        self.maker: str = maker
-        super().__init__(work, **options)
+    effactor_path: str
+    effactor_owner: str
+    effactor_maker: str
+
+    def __init__(self, coro: Any, *, loop: Any = None, name: Any = None, **options: Any) -> None:
+        loop = asyncio.get_event_loop() if loop is None else loop
+        if isinstance(loop, SimulatedLoop) and asyncio.iscoroutine(coro):
+            # First: asyncio schedules it, or even runs it, before its own `__init__` has ended.
+            default = loop.adopt(self, coro, options.pop("path", ""))
+            name = default if name is None else name
+            if options.get("eager_start"):
+                self.effactor_maker = ""
+        super().__init__(coro, loop=loop, name=name, **options)
 
     @override
     def __hash__(self) -> int:
         return _number(self)
+
+    @classmethod
+    @override
+    def __subclasshook__(cls, other: type) -> bool:
+        return (Task if cls is SimulatedTask else cls) in other.__mro__
+
+
+# Their `repr` begins with it.
+Callback.__name__, TimerCallback.__name__ = "Handle", "TimerHandle"
+SimulatedFuture.__name__, SimulatedTask.__name__ = "Future", "Task"
 
 
 def _number(future: Any) -> int:
@@ -169,17 +191,47 @@ def _number(future: Any) -> int:
     try:
         number: int = future.effactor_number
     except AttributeError:
-        number = future.effactor_number = future.get_loop().next_number()
+        loop = future._loop  # noqa: SLF001
+        if not isinstance(loop, SimulatedLoop):
+            return object.__hash__(future)
+        number = future.effactor_number = loop.next_number()
     return number
 
 
-class SimulatedLoop(asyncio.AbstractEventLoop):
+def _is_pending(task: Any) -> bool:
+    return task._loop is not None and not task.done()  # noqa: SLF001 - None if `__init__` raised
+
+
+def stand_in(patches: Patches) -> None:
+    """Let all tasks and futures hash by a number, also those of constructors and of subclasses."""
+    for kind in (*Future.__subclasses__(), *Task.__subclasses__()):
+        if kind is not Task and kind.__hash__ is object.__hash__:
+            patches.put(kind, "__hash__", _number)
+    patches.put(asyncio, "Future", SimulatedFuture)
+    patches.put(asyncio, "Task", SimulatedTask)
+    if sys.version_info >= (3, 12):
+        patches.put(asyncio, "eager_task_factory", _EAGERLY)
+
+
+if sys.version_info >= (3, 12):
+    _EAGERLY: Final = asyncio.create_eager_task_factory(SimulatedTask)
+
+
+class SimulatedLoop(asyncio.BaseEventLoop):
     """The event loop that handlers see in the simulator.
 
     Attributes:
         ready: Callbacks that run within this step, in order.
         future_type: What it makes futures of.
     """
+
+    # What the inherited methods read. asyncio's `__init__` would take as long as a step.
+    slow_callback_duration = 0.1
+    _debug = False
+    _task_factory: Any = None
+    _exception_handler: Any = None
+    _current_handle = None
+    _signals: frozenset[int] = frozenset()
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
@@ -191,6 +243,9 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         self._names: dict[str, int] = {}  # how many tasks have each
         self._closed = False
         self._numbers = 0
+
+    def __del__(self) -> None:  # pyright: ignore[reportImplicitOverride]
+        """Do not warn, as asyncio does of a loop that was not closed: it holds no resource."""
 
     # ------------------------------------------------------------ the world's side
 
@@ -233,7 +288,7 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
     def unfinished(self) -> list[SimulatedTask[Any]]:
         """List the tasks that have not ended, in the order in which they were made."""
         tasks = [found() for found in self._tasks]
-        return [task for task in tasks if task is not None and not task.done()]
+        return [task for task in tasks if task is not None and _is_pending(task)]
 
     def next_number(self) -> int:
         """Number the next future that is put into a set."""
@@ -241,12 +296,38 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         return self._numbers
 
     def died(self) -> list[tuple[str, BaseException]]:
-        """List the tasks that failed without being awaited: their readable names and exceptions."""
-        left: list[Any] = [found() for found in self._tasks]
+        """List the tasks and callbacks whose errors nobody received, in words, with the errors."""
+        left: list[Any] = [] if self._exception_handler else [found() for found in self._tasks]
         # Asyncio's own note of that: `exception()` would count as asking.
         left = [task for task in left if getattr(task, "_log_traceback", False)]
         name = self._world.clients.name
-        return self._died + [(name(task.path), task._exception) for task in left]  # noqa: SLF001
+        return self._died + [(name(task.effactor_path), task._exception) for task in left]  # noqa: SLF001
+
+    def path_of(self, task: Any) -> str:
+        """Return the path of a task. One that is not of our class is adopted when first seen."""
+        if not hasattr(task, "effactor_path"):
+            name = self.adopt(task, task.get_coro())
+            if task.get_name().removeprefix("Task-").isdigit():  # asyncio counts on over all runs
+                task.set_name(name)
+        path: str = task.effactor_path
+        return path
+
+    def adopt(self, task: Any, coro: Any, path: str = "") -> str:
+        """Give a new task its path, owner and maker; return its name as asyncio would choose it."""
+        task.effactor_path = task.effactor_owner = SCENARIO  # if it began eagerly, it is current
+        creator = current_tasks.get(self)
+        if isinstance(creator, SimulatedTask):
+            maker, owner = self.path_of(creator), creator.effactor_owner
+        else:
+            maker = owner = self._world.sender()
+        path = path or f"/{self._name(coro, '' if maker == SCENARIO else maker)}"
+        task.effactor_path, task.effactor_owner, task.effactor_maker = path, owner, maker
+        self._tasks.append(ref(task))
+        if not is_users(getattr(getattr(coro, "cr_code", None), "co_filename", "")):
+            # A task that a library has made for itself: people see who called the library.
+            names = self._world.clients.names
+            names[path] = names.get(maker, maker)
+        return f"Task-{len(self._tasks)}"
 
     def shut(self) -> None:
         """End the tasks that are left, without running what they wait for."""
@@ -275,7 +356,9 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
     def call_soon(
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> Any:
-        handle = Callback(callback, args, context)
+        if self._debug:
+            self._check_callback(callback, "call_soon")  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType]
+        handle = Callback(callback, args, self, context)
         if not self._closed:
             self._schedule(handle, args)
         return handle
@@ -284,11 +367,13 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         """Let a callback run: within this step, or as an event."""
         world, function = self._world, handle.function
         who: Any = getattr(function, "__self__", None)
-        if issubclass(type(who), SimulatedTask):
+        # Not any method of theirs lets them go on: `task.cancel` is a callback like others.
+        if issubclass(type(who), Task) and getattr(function, "__name__", "") in _STEPS:
             work: Any = None if args else who.get_coro()  # else it has waited for a future
-            maker, who.maker = who.maker, ""
-            world.goes_on_later(handle, who.path, who.owner, work, maker)
-        elif isinstance(who, Cell):
+            path = self.path_of(who)
+            maker, who.effactor_maker = who.effactor_maker, ""
+            world.goes_on_later(handle, path, who.effactor_owner, work, maker)
+        elif isinstance(who, Cell) and function.__name__ != "cancel":
             driver: Any = who.driver
             work = driver.send.__self__ if args == (None,) else None
             world.goes_on_later(handle, who.ref.path, who.front.ref.path, work)
@@ -307,7 +392,7 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         self, callback: Callable[[], object], context: Context | None = None
     ) -> None:
         """Run a callback before the step is over."""
-        self.ready.append(Callback(callback, (), context))
+        self.ready.append(Callback(callback, (), self, context))
 
     @override
     def call_later(
@@ -321,7 +406,7 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         if callback is _END_OF_SLEEP and delay < math.inf:
             what = f"sleep of {delay:g} s"
             slack = max(SOON, round(delay * jitter * SECOND)) if jitter else 0
-        handle = TimerCallback(self.time() + delay, callback, args, context)
+        handle = TimerCallback(self.time() + delay, callback, args, self, context)
         return self._set(handle, what, slack)
 
     @override
@@ -332,12 +417,16 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         *args: *Ts,
         context: Context | None = None,
     ) -> Any:
-        return self._set(TimerCallback(when, callback, args, context))
+        return self._set(TimerCallback(when, callback, args, self, context))
 
     def _set(self, handle: TimerCallback, what: str = TIMEOUT, slack: int = 0) -> TimerCallback:
         if handle.when() < math.inf:  # else it waits to be cancelled
             handle.timer = self._world.call_at(handle.when(), handle.run, what, slack)
         return handle
+
+    def _timer_handle_cancelled(self, handle: TimerCallback) -> None:
+        if handle.timer is not None:
+            handle.timer.cancel()
 
     @override
     def call_soon_threadsafe(
@@ -355,33 +444,21 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         coro: Coroutine[Any, Any, T] | Generator[Any, None, T],
         *,
         name: str | None = None,
-        context: Context | None = None,
-        **_: Any,
+        **options: Any,
     ) -> asyncio.Task[T]:
-        creator = current_tasks.get(self)
-        if isinstance(creator, SimulatedTask):
-            maker, owner = creator.path, creator.owner
-        else:
-            maker = owner = self._world.sender()
         caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         file = caller.f_code.co_filename
+        if name is not None and file.startswith(OWN_FOLDERS):
+            return SimulatedTask(coro, loop=self, name=name, path=f"/{name}", **options)
+        task: asyncio.Task[T]
+        if self._task_factory is None:
+            task = SimulatedTask(coro, loop=self, name=name, **options)
+        else:
+            task = super().create_task(coro, **options, **({} if name is None else {"name": name}))
         if name is None and file in _OF_ASYNCIO:
             name = caller.f_locals.get("name")  # Python before 3.13 tells it later
-        # A name of the user's may hold an address, or a count: it is for people alone.
-        is_given = name is not None and not file.startswith(OWN_FOLDERS)
-        own = name
-        if own is None or is_given:
-            own = self._name(coro, "" if maker == SCENARIO else maker)
-        task: SimulatedTask[T] = SimulatedTask(
-            coro, f"/{own}", owner, maker, loop=self, name=str(name or own), context=context
-        )
-        self._tasks.append(ref(task))
-        clients = self._world.clients
-        if is_given:
-            clients.call(task.path, str(name))
-        elif not is_users(getattr(getattr(coro, "cr_code", None), "co_filename", "")):
-            # A task that a library has made for itself: people see who called the library.
-            clients.names[task.path] = clients.names.get(maker, maker)
+        if name is not None:  # it may hold an address, or a count: it is for people alone
+            self._world.clients.call(self.path_of(task), str(name))
         return task
 
     def _name(self, coro: Any, maker: str) -> str:
@@ -393,39 +470,37 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
         return f"{name}#{number}"
 
     @override
-    def get_debug(self) -> bool:
-        return False
+    def set_debug(self, enabled: bool) -> None:
+        self._debug = enabled
 
     @override
-    def set_debug(self, enabled: bool) -> None:
-        del enabled
+    def add_signal_handler(self, sig: Any, callback: Callable[[*Ts], object], *args: *Ts) -> None:
+        self._signals |= {sig}  # never called: to send a signal is an escape
+
+    @override
+    def remove_signal_handler(self, sig: Any) -> bool:
+        before, self._signals = self._signals, self._signals - {sig}
+        return sig in before
 
     @override
     def is_running(self) -> bool:
         return not self._closed
 
     @override
-    def is_closed(self) -> bool:
-        return self._closed
-
-    @override
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        task = context.get("future")
-        if isinstance(task, SimulatedTask) and not self._closed:  # it is forgotten now
-            self._died.append((self._world.clients.name(task.path), context["exception"]))
-        self.default_exception_handler(context)
+        if not self._closed:  # else the garbage collector calls, in the midst of another run
+            super().call_exception_handler(context)
 
     @override
     def default_exception_handler(self, context: dict[str, Any]) -> None:
-        _LOG.debug(context.get("message", "asyncio"), exc_info=context.get("exception"))
-
-    @override
-    def get_exception_handler(self) -> None:
-        return None
-
-    @override
-    def set_exception_handler(self, handler: object) -> None:
-        del handler
+        error, future = context.get("exception"), context.get("future")
+        if isinstance(error, BaseException) and not self._closed:
+            if isinstance(future, SimulatedTask):  # it is forgotten now
+                self._died.append((self._world.clients.name(future.effactor_path), error))
+            elif future is None:
+                self._died.append((A_CALLBACK, error))
+        if _LOG.hasHandlers():  # else each of thousands of runs would write to stderr
+            super().default_exception_handler(context)
 
     @override
     async def shutdown_asyncgens(self) -> None:
@@ -434,10 +509,6 @@ class SimulatedLoop(asyncio.AbstractEventLoop):
     @override
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:
         pass
-
-    @override
-    def get_task_factory(self) -> None:
-        return None
 
     @override
     def run_forever(self) -> NoReturn:
@@ -458,12 +529,12 @@ def _refusal(name: str) -> Any:
 
 
 for _name in (  # noqa: SIM905 - as a list they would fill a page
-    "run_in_executor add_reader remove_reader add_writer remove_writer add_signal_handler "
-    "remove_signal_handler create_connection create_server create_datagram_endpoint "
+    "run_in_executor add_reader remove_reader add_writer remove_writer "
+    "create_connection create_server create_datagram_endpoint "
     "create_unix_connection create_unix_server connect_accepted_socket connect_read_pipe "
     "connect_write_pipe subprocess_exec subprocess_shell getaddrinfo getnameinfo sock_recv "
     "sock_recv_into sock_recvfrom sock_recvfrom_into sock_sendall sock_sendto sock_connect "
     "sock_accept sock_sendfile sendfile start_tls "
-    "set_default_executor set_task_factory stop close"
+    "set_default_executor stop close"
 ).split():
     setattr(SimulatedLoop, _name, _refusal(_name))

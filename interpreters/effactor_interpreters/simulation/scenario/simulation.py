@@ -134,6 +134,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         if self._context is None:
             self._context = copy_context()
         task = self._world.loop().create_task(coroutine, name=name, context=self._context)
+        task.set_name("Task-1")  # as under `asyncio.run`
         self._awaited = task
         self._pump(lambda: task.done() or (until is not None and until.done()))
         return task.result() if until is None or task.done() else until.result()

@@ -26,6 +26,7 @@ from effactor.traces._record import brief
 from effactor_interpreters.fibers.signals import note
 from effactor_interpreters.runtime.lifecycle.supervision import names_error
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -190,6 +191,8 @@ class Unheard:
         """Raise the first error that nothing allows; a note says how to allow it."""
         for name, error in self._world.loop().died():
             story = f"the task {name} raised this error, and was never awaited: await it"
+            if name == A_CALLBACK:
+                story = "only the exception handler of the loop received this error: catch it"
             self._found.append((error, story, self._after_fault))
         for error, story, by in self._found:
             name = type(error).__name__

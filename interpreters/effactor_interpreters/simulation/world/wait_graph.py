@@ -79,12 +79,12 @@ class AsyncioWait:
                     self.holder = getattr(owner, "effactor_holder", "")
             holder = getattr(owner, "_owner_task", None)
             if isinstance(holder, SimulatedTask):  # of a Lock of anyio
-                self._thing, self.holder = f"a {type(owner).__name__}", holder.path
+                self._thing, self.holder = f"a {type(owner).__name__}", holder.effactor_path
         self.tasks = [task for task in self.tasks if task.get_coro() is not suspended]
 
     def describe(self) -> str:
         """Say it in words, with the line of the user's code."""
-        tasks = ", ".join(short(task.path) for task in dict.fromkeys(self.tasks))
+        tasks = ", ".join(short(task.effactor_path) for task in dict.fromkeys(self.tasks))
         return f"{self._thing or tasks or 'a future that never completes'}{self._place}"
 
 
@@ -102,7 +102,11 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
         several: Any = value if type(value) in {set, list, tuple} else (value,)
         for each in several:
             task: Any = each
-            if isinstance(each, SimulatedTask) and not task.done():
+            if (
+                isinstance(each, SimulatedTask)
+                and hasattr(task, "effactor_path")
+                and not task.done()
+            ):
                 found.append(task)
     return found
 
@@ -204,7 +208,9 @@ class WaitForGraph:
                 self._add(run.full_path, run.fiber)
         for task in tasks:
             waited = AsyncioWait(task.get_coro(), getattr(task, "_fut_waiter", None))
-            self._of_path[task.path] = waiter = Waiter(short(task.path), "", waited, ())
+            self._of_path[task.effactor_path] = waiter = Waiter(
+                short(task.effactor_path), "", waited, ()
+            )
             self._waiters.append(waiter)
         for waiter in self._waiters:
             for handle in waiter.held:
@@ -244,7 +250,8 @@ class WaitForGraph:
         """List the waiters without which a waiter cannot go on."""
         waited = waiter.waited
         if isinstance(waited, AsyncioWait):
-            tasks = [self._of_path[t.path] for t in waited.tasks if t.path in self._of_path]
+            paths = [task.effactor_path for task in waited.tasks]
+            tasks = [self._of_path[path] for path in paths if path in self._of_path]
             return self.holders(waiter) + tasks
         if isinstance(waited, ForkWait):
             ends = _ends(waited.forked.fiber)
@@ -365,7 +372,7 @@ def deadlock(
         The error to raise; None if there is no waiter.
     """
     blocked = list(waiting(systems))
-    is_task = any(task.path == SCENARIO for task in tasks)
+    is_task = any(task.effactor_path == SCENARIO for task in tasks)
     if not blocked and not is_task:  # a stashed message alone blocks no program
         return None
     graph = WaitForGraph(systems, tasks)

@@ -337,7 +337,9 @@ class SimulatedWorld:
         self._seq += 1
         key = self.numbered((path, "wake"))
         task = current_tasks.get(self._loop)  # a handler's cell, perhaps
-        waker = maker or ("" if task is None else getattr(task, "ref", task).path)
+        waker = maker
+        if task is not None and not maker:
+            waker = task.ref.path if isinstance(task, Cell) else self._loop.path_of(task)
         step, seq = self.origin, self._seq
         self.wake_ups.add(
             WakeUp(step, seq, key, path, owner, callback, place, waker=waker, begins=bool(maker))
@@ -401,7 +403,8 @@ class SimulatedWorld:
             return sender.ref.path
         if isinstance(sender, Run):
             return sender.path
-        return sender.path if isinstance(sender, SimulatedTask) else SCENARIO
+        is_task = sender is not None and isinstance(sender, SimulatedTask)
+        return self._loop.path_of(sender) if is_task else SCENARIO
 
     def _acting(self) -> Any:
         """Return who acts, in whichever system: a cell, a run, a task, or None."""
