@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.replay import replay
     from effactor_interpreters.simulation.scenario.run import Run, simulate
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.simulation.world.cancellation import cancel_anywhere
 
 
 __all__ = [
@@ -50,6 +51,7 @@ __all__ = [
     "Trace",
     "Verdict",
     "VirtualActorRegistry",
+    "cancel_anywhere",
     "dry_run",
     "explore",
     "replay",
@@ -79,6 +81,7 @@ _HOMES = {
     "Trace": "effactor.traces._trace",
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
+    "cancel_anywhere": "effactor_interpreters.simulation.world.cancellation",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "explore": "effactor_interpreters.simulation.exploration.explore",
     "replay": "effactor_interpreters.simulation.exploration.replay",

@@ -22,7 +22,7 @@ from typing_extensions import override
 from effactor.errors import NonDeterminism
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from effactor.faults._fault import Recorded
     from effactor_interpreters.simulation.events.events import Event
@@ -35,7 +35,8 @@ class Chooser(Protocol):
 
     One that has a true attribute `sees_all` is asked before every step, also where there
     is one option only; one that has `footprints` gets them filled in; for one that has a
-    true attribute `draws` faults are drawn apart, see `Swarm`.
+    true attribute `draws` faults are drawn apart, see `Swarm`, and it lends its random numbers
+    as `uniform`.
     """
 
     def __call__(self, position: int, options: Sequence[Event], /) -> int:
@@ -47,6 +48,7 @@ class Tape:
     """Records the choices that a chooser makes.
 
     Attributes:
+        chooser: Decides.
         choices: The index taken at each choice.
         widths: The number of options there were.
         position: Choices between events so far; those of faults are not counted.
@@ -57,7 +59,7 @@ class Tape:
     """
 
     def __init__(self, chooser: Chooser) -> None:
-        self._chooser = chooser
+        self.chooser: Chooser = chooser
         self.choices: list[int] = []
         self.widths: list[int] = []
         self.position: int = 0
@@ -67,7 +69,7 @@ class Tape:
 
     def choose(self, options: Sequence[Event]) -> int:
         """Take one of *options*."""
-        index = self._chooser(len(self.choices), options)
+        index = self.chooser(len(self.choices), options)
         width = len(options)
         if width > 1:
             self.choices.append(index)
@@ -83,7 +85,7 @@ class Tape:
         Args:
             faults: What may go wrong instead; at least one.
         """
-        index = self._chooser(len(self.choices), [*options, *faults])
+        index = self.chooser(len(self.choices), [*options, *faults])
         self.choices.append(index)
         self.widths.append(len(options) + len(faults))
         if index < len(options) and len(options) > 1:
@@ -101,12 +103,12 @@ class Tape:
         Returns:
             An index into *faults*, or None.
         """
-        draw = getattr(self._chooser, "fault", None)
+        draw = getattr(self.chooser, "fault", None)
         if draw is not None:
             drawn: int | None = draw(faults)
             index = 0 if drawn is None else drawn + 1
         else:
-            index = self._chooser(len(self.choices), [spared, *faults])
+            index = self.chooser(len(self.choices), [spared, *faults])
         self.choices.append(index)
         self.widths.append(1 + len(faults))
         return None if index == 0 else index - 1
@@ -131,11 +133,11 @@ class UniformRandom:
     draws: bool = True
 
     def __init__(self, seed: str) -> None:
-        self._random = random.Random(seed).random  # schedules are no secrets
+        self.uniform: Callable[[], float] = random.Random(seed).random  # schedules are no secrets
 
     def __call__(self, _position: int, options: Sequence[Event]) -> int:
         """Draw one."""
-        return int(self._random() * len(options))
+        return int(self.uniform() * len(options))
 
 
 class Following:

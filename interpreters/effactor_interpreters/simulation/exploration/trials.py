@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 import time
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -296,6 +296,7 @@ class Trials:
         max_steps: Steps after which a run is a livelock.
         conditions: The network, and what may go wrong.
         share: Share of the runs that are run a second time.
+        horizon: The `moments` of the first run, once it has ended.
     """
 
     scenario: Program[Any, Any] | Callable[[Simulation], Any]
@@ -304,12 +305,16 @@ class Trials:
     max_steps: int
     conditions: Conditions = CALM
     share: float = 0.0
+    horizon: list[int] = field(default_factory=list[int])
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
         """Run one schedule, within `guarded()`."""
         if getattr(chooser, "draws", False):
             chooser = sampled(chooser, self.conditions, f"{self.seed}:{draw}")
-        return self._run(self.scenario, chooser, draw)
+        run = self._run(self.scenario, chooser, draw)
+        if not self.horizon:
+            self.horizon.append(run.recorded.moments)
+        return run
 
     def _run(
         self, scenario: Any, chooser: Chooser, draw: int, script: Script | None = None
@@ -324,6 +329,7 @@ class Trials:
             conditions=self.conditions if script is None else self.conditions.without_choice(),
             script=script,
             mode="places",
+            horizon=sum(self.horizon),
         )
 
     def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:

@@ -22,7 +22,7 @@ from effactor_interpreters.simulation.events.events import Event, Key, short
 from effactor_interpreters.simulation.faults.state import Cut
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from effactor.traces._record import Kind as RecordKind
     from effactor_interpreters.simulation.choices.script import Chooser, RecordedFault
@@ -179,13 +179,13 @@ class Swarm:
 
     def __init__(self, chooser: Chooser, seed: str, kinds: Sequence[Kind]) -> None:
         self._chooser = chooser
-        self._random = random.Random(seed).random  # faults are no secrets
-        draw = self._random()
+        self.uniform: Callable[[], float] = random.Random(seed).random  # faults are no secrets
+        draw = self.uniform()
         self._probability = (
-            0.0 if draw < _CALM else _LIKELIEST * 10 ** (-_DECADES * self._random() ** 2)
+            0.0 if draw < _CALM else _LIKELIEST * 10 ** (-_DECADES * self.uniform() ** 2)
         )
         # Without any it would be a calm run, and there are enough of these.
-        kept = [kind for kind in kinds if self._random() < 0.5]  # noqa: PLR2004 - in or out
+        kept = [kind for kind in kinds if self.uniform() < 0.5]  # noqa: PLR2004 - in or out
         self._kinds: frozenset[str] = frozenset(kept or kinds)
         self._positions = 0
         self.sees_all: bool = getattr(chooser, "sees_all", False)
@@ -212,7 +212,7 @@ class Swarm:
         Returns:
             An index, or None.
         """
-        if self._random() >= self._probability:
+        if self.uniform() >= self._probability:
             return None
         by_kind: dict[str, list[int]] = {}
         for index, event in enumerate(faults):
@@ -222,5 +222,5 @@ class Swarm:
             return None
         # By kind first: there are many partitions, and other kinds would be rare beside them.
         kinds = list(by_kind)
-        among = by_kind[kinds[int(self._random() * len(kinds))]]
-        return among[int(self._random() * len(among))]
+        among = by_kind[kinds[int(self.uniform() * len(kinds))]]
+        return among[int(self.uniform() * len(among))]

@@ -32,6 +32,7 @@ from effactor.errors import Deadlock, EscapedEffect
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy
 from effactor_interpreters.simulation.sandbox.patches import (
     Patches,
@@ -112,6 +113,14 @@ def call_site() -> str:
 def line_of(frame: FrameType) -> str:
     """Name the line that a frame is in."""
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119
+
+
+def waits_at(task: asyncio.Task[Any]) -> str:
+    """Say where a task waits: the innermost line of the user's code, or else the outermost."""
+    frames = list(frames_of(task.get_coro()))
+    own = [frame for frame in frames if is_users(frame.f_code.co_filename)] or frames[:1]
+    is_new = not own or own[-1].f_lineno == own[-1].f_code.co_firstlineno
+    return "at its start" if is_new else f"at {line_of(own[-1])}"
 
 
 def escape(call: str, advice: str = "") -> EscapedEffect:

@@ -58,6 +58,11 @@ class RecordedChoices:
         return self._world.events
 
     @property
+    def moments(self) -> int:
+        """How often the run could have cancelled a task for `cancel_anywhere`."""
+        return self._world.options.moments
+
+    @property
     def drew(self) -> bool:
         """Whether programs, handlers or faults drew random numbers from the run's seed."""
         injector = self._world.injector

@@ -222,16 +222,19 @@ def run_once(
     conditions: Conditions = CALM,
     script: Script | None = None,
     mode: Mode = "strict",
+    horizon: int = 0,
 ) -> Run[Any]:
     """Run a scenario once, within `guarded()`.
 
     Args:
         script: Faults to repeat; the chooser repeats its deviations.
+        horizon: See `Options`.
     """
     refuels = max(1, max_steps // _STEPS_PER_REFUEL)
     world = SimulatedWorld(
         Tape(chooser), seed, time, refuels, conditions.delivery, conditions.jitter
     )
+    world.options.horizon = horizon
     repeated = () if script is None else script.faults
     if conditions is not CALM or repeated:
         world.expect_faults(conditions, repeated, mode)

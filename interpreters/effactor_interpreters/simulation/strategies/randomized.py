@@ -25,7 +25,7 @@ from effactor_interpreters.simulation.events.events import Event, Firing
 from effactor_interpreters.simulation.strategies.strategy import Observed, Proposal
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
 
 class Sampling:
@@ -99,13 +99,13 @@ class Priorities:
     draws: bool = True
 
     def __init__(self, seed: str) -> None:
-        self._random = random.Random(seed).random  # schedules are no secrets
+        self.uniform: Callable[[], float] = random.Random(seed).random  # schedules are no secrets
         self._drawn: dict[object, float] = {}
         self._early = 0
 
     def __call__(self, position: int, options: Sequence[Event]) -> int:
         """Take the highest priority."""
-        drawn, draw = self._drawn, self._random
+        drawn, draw = self._drawn, self.uniform
         if position % FAIR == FAIR - 1 or self._early == EARLY:
             drawn.clear()  # an event of low priority must not starve beside an endless timer
             self._early = 0
@@ -170,7 +170,7 @@ class Chains:
         self.depth: int = depth
         self.chains: int = 0
         drawing = random.Random(seed)  # schedules are no secrets
-        self._random = drawing.random
+        self.uniform: Callable[[], float] = drawing.random
         self._unfair_until = unfair
         places = drawing.sample(range(1, max(horizon, depth) + 1), depth - 1)
         self._changes: dict[int, int] = {place: n for n, place in enumerate(places, 1)}
@@ -183,7 +183,7 @@ class Chains:
     def __call__(self, _position: int, options: Sequence[Event]) -> int:
         """Take what is first in the chain of highest priority."""
         if len(self._happened) > self._unfair_until:
-            return int(self._random() * len(options))
+            return int(self.uniform() * len(options))
         while True:
             best = max(range(len(options)), key=lambda n: self._priorities[self._chain(options[n])])
             change = self._changes.pop(options[best].order[1], None)
@@ -209,7 +209,7 @@ class Chains:
             chain = None
         if chain is None:
             chain = len(self._priorities)
-            self._priorities.append(self._random())
+            self._priorities.append(self.uniform())
             self._tails.append(key)
             self.chains += 1
         self._tails[chain] = key

@@ -16,9 +16,10 @@ from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.events.events import Event, Firing
+from effactor_interpreters.simulation.events.events import Arrival, Event, Firing
 from effactor_interpreters.simulation.events.timers import SOON, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.sandbox.guard import waits_at
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -79,6 +80,9 @@ class Options:
             event, default event.
         has_beaten: Whether a timer has fired while something else was under way.
         left_out: The rules of thumb by which orders or outcomes were not offered, in words.
+        cancellable: The tasks of `cancel_anywhere`, by the event that cancels each.
+        moments: How often such an event was offered.
+        horizon: The same in the first run of the exploration; 0 if that is not known.
         until: Virtual time, in nanoseconds, after which no timer may fire.
     """
 
@@ -87,6 +91,9 @@ class Options:
         self.has_beaten: bool = False
         self.left_out: dict[str, None] = {}
         self.until: int = sys.maxsize
+        self.cancellable: dict[Event, Any] = {}
+        self.moments: int = 0
+        self.horizon: int = 0
         self._world = world
         self._deviated_after: list[int] = []  # steps
 
@@ -143,6 +150,10 @@ class Options:
             for timer in due
         ]
 
+    def cancellations(self) -> list[Event]:
+        """List the events of `cancel_anywhere` whose task has not ended."""
+        return [event for event, task in self.cancellable.items() if not task.done()]
+
     def choose(self, options: list[Event]) -> Event | None:
         """Choose what happens next.
 
@@ -155,6 +166,9 @@ class Options:
             if world.injector.due(options):
                 return None
             faults = world.injector.offers(options)
+        if self.cancellable:
+            options += (cancellations := self.cancellations())
+            self.moments += len(cancellations)
         index = 0
         if faults:
             index = tape.choose_or_fault(options, faults)
@@ -167,6 +181,10 @@ class Options:
         if index:
             self.deviations.append((len(world.records) + 1, event, options[0]))
             self._deviated_after.append(world.steps)
+            if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
+                event.subject += f" {waits_at(self.cancellable.pop(event))}"
+                world.arrivals.append(event)
+                return event
             for passed_over in options[:index]:
                 if type(passed_over) is WakeUp:
                     passed_over.is_late = True

@@ -661,7 +661,8 @@ class SimulatedWorld:
         """List all that may still happen, now or later."""
         timers = [Firing(timer) for timer in self.timers.pending()]
         ways = [way for arrival in self.arrivals for way in arrival.ways]
-        return [*self.wake_ups.ready, *self.under_way.pending(), *ways, *timers]
+        outside = [*ways, *self.options.cancellations()]
+        return [*self.wake_ups.ready, *self.under_way.pending(), *outside, *timers]
 
     def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         """Call a function for `free_call`, or what the scenario has put in its place."""
