@@ -351,7 +351,7 @@ BUGS = (
         1,
         hasty_failover,
         hasty_failover_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "alternating_bit",

@@ -241,7 +241,7 @@ BUGS = (
         1,
         kept_but_not_told,
         kept_but_not_told_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "partition_comes_back",
@@ -252,7 +252,7 @@ BUGS = (
         1,
         partition_comes_back,
         partition_comes_back_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "copy_is_behind",
@@ -263,7 +263,7 @@ BUGS = (
         1,
         copy_is_behind,
         copy_is_behind_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "left_halfway",
@@ -274,6 +274,6 @@ BUGS = (
         1,
         left_halfway,
         left_halfway_fixed,
-        time="latency",
+        max_delay=0,
     ),
 )

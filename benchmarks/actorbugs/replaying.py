@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import math
 import os
 import subprocess
 import sys
@@ -50,7 +51,7 @@ def record(runs: int) -> list[Recorded]:
         bug = BUGS[number // 2 % len(BUGS)]
         failure = explore(bug.scenario, 1000, number).failure if number % 2 else None
         if failure is None:
-            run = simulate(bug.scenario, number, time="async")
+            run = simulate(bug.scenario, number, max_delay=math.inf)
         else:
             run = replay(bug.scenario, failure.token)
         recorded.append(Recorded(bug.name, run.token, run.digest, not run.ok))

@@ -225,7 +225,7 @@ BUGS = (
         1,
         billed_twice,
         billed_twice_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "acknowledged_early",
@@ -236,7 +236,7 @@ BUGS = (
         1,
         acknowledged_early,
         acknowledged_early_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "order_before_customer",
@@ -247,7 +247,7 @@ BUGS = (
         1,
         order_before_customer,
         order_before_customer_fixed,
-        time="latency",
+        max_delay=0,
     ),
     Bug(
         "late_subscriber",

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ast
 import json
 import re
-import time as clock
+import time
 from inspect import signature
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,9 +24,20 @@ from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, progress
 from effactor.cli._targets import check_scenario, load, nearest, useful
 from effactor.errors import BadToken, Violation
 from effactor.faults._budget import Faults
-from effactor_interpreters.simulation.choices.conditions import Conditions, check_reduction
+from effactor_interpreters.simulation.choices.conditions import (
+    MAX_DELAY,
+    TASK_ORDERS,
+    Conditions,
+    TaskOrder,
+    check_reduction,
+)
 from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
-from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
+from effactor_interpreters.simulation.exploration.explore import (
+    Failure,
+    Verdict,
+    explore,
+    reach_in_words,
+)
 from effactor_interpreters.simulation.exploration.replay import replay as run_again
 from effactor_interpreters.simulation.reports.diagram import sequence
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
@@ -34,8 +45,6 @@ from effactor_interpreters.simulation.strategies import STRATEGIES, strategy_of
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
-
-    from effactor_interpreters.simulation.choices.token import TimeMode
 
 
 _KNOWN = tuple(signature(Faults).parameters)
@@ -140,14 +149,19 @@ def _in_a_folder(
     help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or with a depth, as in 'pct(2)'.",
 )
 @click.option(
-    "--time",
-    type=click.Choice(["bounded", "async", "latency"]),
-    default="bounded",
+    "--order",
+    type=click.Choice(TASK_ORDERS),
+    default="any",
     show_default=True,
-    help=(
-        "Whether timers may fire before a message arrives: bounded: one timer in each run, async: "
-        "any timer, latency: none."
-    ),
+    help="Order in which ready tasks run: any, or exactly that of asyncio.",
+)
+@click.option(
+    "--max-delay",
+    type=click.FloatRange(min=0),
+    default=MAX_DELAY,
+    metavar="SECONDS",
+    show_default=True,
+    help="By how much in all sleeps, packets and messages may be late in one run; inf is allowed.",
 )
 @click.option(
     "--delivery",
@@ -202,7 +216,8 @@ def simulate(
     schedules: int,
     seed: int,
     strategy: str,
-    time: TimeMode,
+    order: TaskOrder,
+    max_delay: float,
     delivery: Order,
     faults: str | None,
     max_steps: int,
@@ -236,7 +251,7 @@ def simulate(
         check_reduction("simulate", strategy, conditions)
     except ValueError as error:
         raise WrongInput(str(error)) from None
-    began = clock.perf_counter()
+    began = time.perf_counter()
     tried = 0
     with progress(f"{target}: schedules", schedules) as show:
 
@@ -252,7 +267,8 @@ def simulate(
                 seed,
                 strategy,
                 permitted,
-                time,
+                order,
+                max_delay,
                 delivery=delivery,
                 lossy=lossy,
                 duplicating=duplicating,
@@ -267,7 +283,7 @@ def simulate(
         except KeyboardInterrupt:
             console.error(f"effactor: interrupted after {tried:,} of {schedules:,} schedules")
             return INTERRUPTED
-    seconds = clock.perf_counter() - began
+    seconds = time.perf_counter() - began
     if as_json:
         console.text(json.dumps(_as_json(target, verdict, seconds), indent=2))
     elif verdict.failure is None:
@@ -294,11 +310,13 @@ def _passed(target: str, verdict: Verdict, seconds: float) -> list[RenderableTyp
                 "default order"
             )
     per_second = f": {verdict.runs / seconds:,.0f} runs/s" if seconds > 0 else ""
-    conditions = verdict.conditions.in_words(verdict.time, verdict.injected)
+    conditions = verdict.conditions.in_words(verdict.injected)
     lines = [
         scope,
         ", ".join([verdict.strategy, f"seed {verdict.seed}", *conditions]),
         *([f"faults: {verdict.conditions.counted(verdict.injected)}"] if verdict.injected else []),
+        *([reach_in_words(verdict.out_of_reach)] if verdict.out_of_reach else []),
+        *(f"not tried: {what}" for what in verdict.left_out),
         f"{_several(verdict.steps, 'step')} in {seconds:.2f} s{per_second}",
         *(f"happened {_several(count, 'time')}: {name}" for name, count in verdict.hits.items()),
     ]
@@ -325,7 +343,9 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
         "seconds": round(seconds, 3),
         "strategy": verdict.strategy,
         "seed": verdict.seed,
-        "conditions": verdict.conditions.in_words(verdict.time, verdict.injected),
+        "conditions": verdict.conditions.in_words(verdict.injected),
+        "out_of_reach": verdict.out_of_reach,
+        "left_out": verdict.left_out,
         "faults": verdict.injected,
         "hits": verdict.hits,
         "failure": None,

@@ -150,7 +150,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
     for options, said in (
         (
             ["--delivery", "unordered"],
-            "seed 0, time bounded, delivery unordered, no faults",
+            "seed 0, order any, max_delay 1 s, delivery unordered, no faults",
         ),
         (["--faults", "2, pause, crash='/nobody'"], "faults: crash never (only /nobody), pause "),
     ):
@@ -160,7 +160,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
     document = json.loads(
         shell.effactor("simulate", "network:arrives", "--faults", "buggify", "--json").out
     )
-    assert document["conditions"] == ["time bounded", "at most 1 fault"]
+    assert document["conditions"] == ["order any, max_delay 1 s", "at most 1 fault"]
     assert document["faults"] == {"buggify": 0}
 
 

@@ -181,8 +181,8 @@ def committing(*, again: bool) -> Callable[[Simulation], None]:
 @pytest.mark.slow
 def test_a_healed_core_must_make_progress() -> None:
     faults = Faults(2, crash=True, pause=True, heal=["/leader", "/follower"])
-    assert explore(committing(again=True), 100, faults=faults, time="latency").ok
-    failure = explore(committing(again=False), 100, faults=faults, time="latency").failure
+    assert explore(committing(again=True), 100, faults=faults, max_delay=0).ok
+    failure = explore(committing(again=False), 100, faults=faults, max_delay=0).failure
     assert failure is not None
     assert isinstance(failure.error, Violation)
     assert failure.error.name == "progress"
@@ -191,7 +191,7 @@ def test_a_healed_core_must_make_progress() -> None:
 
 def test_without_healing_nobody_can_demand_progress() -> None:
     assert not explore(
-        committing(again=True), 500, faults=Faults(crash=True), time="latency", max_steps=300
+        committing(again=True), 500, faults=Faults(crash=True), max_delay=0, max_steps=300
     ).ok
 
 
@@ -217,7 +217,7 @@ def test_a_slow_actor_is_slow_until_it_is_healed(heals: bool) -> None:
         sim.run(free_ask(a, Get(), timeout=5.0))  # or AskTimeout
 
     faults = Faults(0, plan=slow("/a", before_event=1, lasting=None))
-    assert explore(scenario, 100, faults=faults, time="latency").ok is heals
+    assert explore(scenario, 100, faults=faults, max_delay=0).ok is heals
 
 
 # ------------------------------------------------------------ by hand
@@ -389,7 +389,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
 
     failure = explore(lambda sim: sim.run(hasty(sim.spawn(Account, "a")))).failure
     assert failure is not None
-    assert 'explore with time="latency"' in failure.explain()
+    assert "explore with max_delay=0" in failure.explain()
 
 
 @pytest.mark.slow

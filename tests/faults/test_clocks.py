@@ -237,7 +237,7 @@ def test_no_fault_of_a_clock_makes_an_actor_wake_too_early_by_itself() -> None:
         slept = sim.run(free_ask(sim.spawn(Sleeper, "sleeper"), Sleep(10.0)))
         assert min(slept[1:5]) >= 10 - 1e-6, slept
 
-    verdict = explore(scenario, 200, faults=Faults(2, clock=True), time="latency")
+    verdict = explore(scenario, 200, faults=Faults(2, clock=True), max_delay=0)
     assert verdict.ok, verdict
 
 

@@ -83,7 +83,7 @@ def test_a_planned_fault_happens_to_a_message_in_an_inbox(
     mailbox: Any, fault: Fault, seen: str
 ) -> None:
     scenario = spelling(mailbox, "abc")
-    run = simulate(scenario, time="latency", faults=Faults(0, plan=fault))
+    run = simulate(scenario, max_delay=0, faults=Faults(0, plan=fault))
     assert run.error is None
     assert run.value == seen
     again = replay(scenario, run.token)  # which needs no plan
@@ -135,7 +135,7 @@ def test_an_ask_is_lost_in_an_inbox_as_elsewhere(mailbox: Any) -> None:
 
 def test_a_sender_that_waits_for_room_goes_on_when_a_message_is_lost() -> None:
     scenario = spelling(MemoryMailbox(1), "abc")
-    run = simulate(scenario, time="latency", faults=Faults(0, plan=drop("/log", before_event=1)))
+    run = simulate(scenario, max_delay=0, faults=Faults(0, plan=drop("/log", before_event=1)))
     assert run.value == "bc"
     assert replay(scenario, run.token).digest == run.digest
 
@@ -171,7 +171,7 @@ def test_an_urgent_message_that_is_held_up_lets_the_others_go_first() -> None:
         return sim.actor(log).seen, seconds
 
     held = Faults(0, plan=delay("/log", before_event=1, lasting=5.0))
-    run = simulate(scenario, time="latency", faults=held)
+    run = simulate(scenario, max_delay=0, faults=held)
     assert run.value == ("v.u", 0.0)
     cut = partition(["/tell#1"], ["/log"], before_event=("/log", 1), lasting=5.0)
-    assert simulate(scenario, time="latency", faults=Faults(0, plan=cut)).value == run.value
+    assert simulate(scenario, max_delay=0, faults=Faults(0, plan=cut)).value == run.value

@@ -106,7 +106,7 @@ def test_a_planned_fault_happens_at_its_place(fault: Fault, expected: list[Any])
     verdict = explore(scenario, 50, faults=Faults(budget=0, plan=fault))
     assert verdict.ok, str(verdict)
     for seed in range(5):
-        run = simulate(scenario, seed=seed, time="latency", faults=Faults(0, plan=(fault,)))
+        run = simulate(scenario, seed=seed, max_delay=0, faults=Faults(0, plan=(fault,)))
         assert run.error is None
         assert run.value == expected
         again = replay(scenario, run.token)  # which needs no plan
@@ -238,7 +238,7 @@ def test_faults_come_at_a_time() -> None:
         return sim.run(waits(sim.spawn(Account, "account")))
 
     faults = Faults(0, plan=crash("/account", at=1.5))
-    run = simulate(scenario, time="latency", faults=faults)
+    run = simulate(scenario, max_delay=0, faults=faults)
     assert run.value == [0, 0, "stopped"]
     assert replay(scenario, run.token).digest == run.digest
 
@@ -263,7 +263,7 @@ def test_the_timeout_of_another_ask_ends_no_ask_whose_message_is_lost() -> None:
         return [type(end) for end in ends]
 
     faults = Faults(plan=drop("/account", before_event=1))
-    assert simulate(scenario, time="latency", faults=faults).value == [AskLost, int]
+    assert simulate(scenario, max_delay=0, faults=faults).value == [AskLost, int]
 
 
 def test_what_never_heals_is_a_deadlock() -> None:
@@ -295,7 +295,7 @@ def test_a_partition_of_one_direction_lets_replies_through() -> None:
 
     def seconds(*sides: list[str], one_way: bool) -> Any:
         fault = partition(*sides, before_event=("/account", 1), one_way=one_way, lasting=4.0)
-        return simulate(scenario, time="latency", faults=Faults(plan=fault)).value
+        return simulate(scenario, max_delay=0, faults=Faults(plan=fault)).value
 
     assert seconds(["/asker"], ["/account"], one_way=True) == 4.0
     assert seconds(["/account"], ["/asker"], one_way=True) == 4.0  # the reply waits

@@ -29,18 +29,18 @@ def tells_at_once(sim: Simulation) -> None:
 @pytest.mark.parametrize(
     ("conditions", "said"),
     [
-        ({}, "time bounded, no faults"),
-        ({"time": "latency"}, "time latency, no faults"),
-        ({"delivery": "unordered"}, "time bounded, delivery unordered, no faults"),
-        ({"lossy": True, "duplicating": True}, "time bounded, lossy, duplicating"),
-        ({"faults": Faults(crash=True)}, "time bounded, at most 1 fault"),
+        ({}, "order any, max_delay 1 s, no faults"),
+        ({"max_delay": 0}, "order any, max_delay 0 s, no faults"),
+        ({"delivery": "unordered"}, "order any, max_delay 1 s, delivery unordered, no faults"),
+        ({"lossy": True, "duplicating": True}, "order any, max_delay 1 s, lossy, duplicating"),
+        ({"faults": Faults(crash=True)}, "order any, max_delay 1 s, at most 1 fault"),
         (
             {"faults": Faults(2, crash=True, recoverable=eventually_heals, heal=["/account"])},
-            "time bounded, at most 2 recoverable faults, healed in the end",
+            "order any, max_delay 1 s, at most 2 recoverable faults, healed in the end",
         ),
         (
             {"faults": Faults(drop=True, plan=crash("/account", before_event=1)), "lossy": True},
-            "time bounded, lossy, at most 1 fault, 1 planned fault",
+            "order any, max_delay 1 s, lossy, at most 1 fault, 1 planned fault",
         ),
     ],
 )
@@ -63,7 +63,7 @@ def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
 
 def test_a_planned_fault_counts_only_when_it_has_happened() -> None:
     def injected(fault: Any) -> dict[str, int]:
-        return explore(retrying("k"), 10, faults=Faults(0, plan=fault), time="latency").injected
+        return explore(retrying("k"), 10, faults=Faults(0, plan=fault), max_delay=0).injected
 
     assert injected(crash("/nobody", before_event=1)) == {"crash": 0}
     assert injected(crash("/account", before_event=9)) == {"crash": 0}
@@ -77,7 +77,7 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
 
     text = str(explore(by_hand))
     assert text == (
-        "1 schedule (strategy portfolio, seed 0, time bounded), all schedules tried: no failure; "
+        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s), all schedules tried: no failure; "
         "faults: crash once"
     )
 
@@ -111,12 +111,13 @@ def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
 
 def test_no_floor_is_promised_where_faults_may_come_between() -> None:
     assert explore(moving(Sender), 50, strategy="pct").floors
-    assert not explore(moving(Sender), 50, strategy="pct", duplicating=True, time="latency").floors
+    assert not explore(moving(Sender), 50, strategy="pct", duplicating=True, max_delay=0).floors
 
 
 def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
-    failure = explore(telling(again=False), lossy=True, time="latency").failure
+    failure = explore(telling(again=False), lossy=True, max_delay=0).failure
     assert failure is not None
     assert (
-        "(strategy portfolio, seed 0, time latency, lossy); shrunk to 1 fault:" in failure.explain()
+        "(strategy portfolio, seed 0, order any, max_delay 0 s, lossy); shrunk to 1 fault:"
+        in failure.explain()
     )

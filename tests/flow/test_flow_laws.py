@@ -85,7 +85,7 @@ def test_no_order_of_events_changes_how_a_flow_ends(flow: AnyFlow) -> None:
         assert not system_of(sim.system).cells
 
     # Messages take less than the second of these flows' timeouts.
-    verdict = explore(scenario, schedules=20, time="latency")
+    verdict = explore(scenario, schedules=20, max_delay=0)
     assert verdict.ok, verdict
 
 

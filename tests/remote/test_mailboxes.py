@@ -293,7 +293,7 @@ def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> 
             await asyncio.sleep(60)
             return handled_in(log), [letter.message for letter in shop.dead_letters]
 
-    assert simulate(scenario, time="latency").value == ([0, 2], [1])
+    assert simulate(scenario, max_delay=0).value == ([0, 2], [1])
 
 
 @pytest.mark.parametrize("maxlen", [1, 3])

@@ -1275,7 +1275,7 @@ def test_a_crash_ends_every_ask_and_runs_no_finally() -> None:
         assert not [event for event in log.events if str(event).startswith(("end", "stopped"))]
 
     # On a network without bounds a nap may end before three have begun.
-    verdict = explore(crashing, schedules=100, time="latency")
+    verdict = explore(crashing, schedules=100, max_delay=0)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 

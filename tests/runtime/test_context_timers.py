@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from typing import Any
 
 import pytest
@@ -308,5 +309,5 @@ def test_one_tick_at_most_waits_whatever_the_order() -> None:
         assert sum(entry[0] == 1 for entry in after[1:]) <= 1
         assert len([entry for entry in log if entry[0] in (10, 11, 12)]) == 3
 
-    verdict = explore(scenario, schedules=300, seed=1, time="async")
+    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf)
     assert verdict.ok, verdict

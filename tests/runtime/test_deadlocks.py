@@ -73,7 +73,7 @@ def test_every_run_ends_in_every_order(trips: list[tuple[str, ...]], free: bool)
             if not hasattr(outcome, "value"):
                 assert "waits for" in repr(outcome) or "Deadlock" in repr(outcome)
 
-    verdict = explore(scenario, 30, strategy="random", time="latency")
+    verdict = explore(scenario, 30, strategy="random", max_delay=0)
     assert verdict.ok, verdict
 
 

@@ -599,7 +599,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
         assert list(system_of(system).cells) == ["/helper"]
         assert await helper.ask(Work(9)) == 9
 
-    verdict = explore(scenario, schedules=300, seed=1, time="async")
+    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf)
     assert verdict.ok, verdict
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -781,7 +782,7 @@ def test_a_drain_loses_nothing_and_always_ends() -> None:
         assert not system_of(system).cells
         assert not system.dead_letters
 
-    verdict = explore(scenario, schedules=150, time="latency")
+    verdict = explore(scenario, schedules=150, max_delay=0)
     assert verdict.ok, verdict.failure
 
 
@@ -801,7 +802,7 @@ def test_a_shutdown_in_the_middle_answers_every_ask() -> None:
         assert not system_of(system).cells
         await asyncio.gather(*asks, return_exceptions=True)  # a hang is a Deadlock here
 
-    verdict = explore(scenario, schedules=150, time="async")
+    verdict = explore(scenario, schedules=150, max_delay=math.inf)
     assert verdict.ok, verdict.failure
 
 

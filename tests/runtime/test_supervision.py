@@ -1477,7 +1477,7 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
         assert not Tracked.wrong
         assert not Tracked.alive, "started and not stopped"
 
-    verdict = explore(scenario, schedules=30, time="latency")
+    verdict = explore(scenario, schedules=30, max_delay=0)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import pickle
 from dataclasses import dataclass
 from typing import Any
@@ -283,7 +284,7 @@ def test_a_timer_that_races_a_message_is_explored() -> None:
         sim.sometimes([n for n, _ in log] == [2, 1], "the tell first")
         assert len(log) == 2
 
-    verdict = explore(scenario, schedules=2000, strategy="exhaustive", time="async")
+    verdict = explore(scenario, schedules=2000, strategy="exhaustive", max_delay=math.inf)
     assert verdict.ok, verdict
     assert verdict.exhausted
 

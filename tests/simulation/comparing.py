@@ -111,7 +111,7 @@ class Comparison:
         """
         scenario = self._scenario(seed, set())
         probes = (
-            simulate(scenario, probe, time="bounded").recorded.widths for probe in range(PROBES)
+            simulate(scenario, probe, max_delay=1.0).recorded.widths for probe in range(PROBES)
         )
         return sum(math.prod(widths) for widths in probes) / PROBES
 

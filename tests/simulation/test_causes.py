@@ -301,7 +301,7 @@ def test_two_timers_are_no_message_and_ask_for_no_other_time_mode() -> None:
         await asyncio.gather(work(1), work(2))
         assert log == [1, 2]
 
-    text = failure_of(scenario, time="latency").explain()
+    text = failure_of(scenario, max_delay=0).explain()
     assert "ended before" in text
     assert "the timer fired before" not in text
     assert "explore with" not in text

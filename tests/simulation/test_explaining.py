@@ -223,8 +223,8 @@ def test_a_timer_that_beat_a_message_comes_with_a_hint() -> None:
     assert isinstance(failure.error, AskTimeout)
     text = failure.explain()
     assert "the timer fired before a message arrived" in text
-    assert 'time="latency"' in text
-    assert explore(scenario, time="latency").ok
+    assert "max_delay=0" in text
+    assert explore(scenario, max_delay=0).ok
 
 
 def test_a_timer_of_asyncio_is_told_in_good_words() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from typing import TYPE_CHECKING, Any
 
@@ -48,8 +49,8 @@ def impatient(sim: Simulation) -> None:
 
 
 def test_slow_code_meets_no_timeout_unless_time_is_async() -> None:
-    assert explore(impatient, time="latency").ok
-    failure = explore(impatient, time="async").failure
+    assert explore(impatient, max_delay=0).ok
+    failure = explore(impatient, max_delay=math.inf).failure
     assert failure is not None
     assert isinstance(failure.error, AskTimeout)
 

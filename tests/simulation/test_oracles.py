@@ -140,7 +140,7 @@ def test_eventually_may_have_a_deadline(within: float, ok: bool) -> None:
         sim.eventually(lambda: sim.actor(ref).value == 1, within=within)
         sim.run(free_sleep(5.0).then(free_ask(ref, Write(1))))
 
-    assert explore(scenario, 50, time="latency").ok is ok
+    assert explore(scenario, 50, max_delay=0).ok is ok
 
 
 def test_what_becomes_true_after_its_deadline_is_too_late() -> None:
@@ -150,7 +150,7 @@ def test_what_becomes_true_after_its_deadline_is_too_late() -> None:
         sim.eventually(lambda: sim.actor(ref).value == 1, within=5, name="one")
         sim.run(free_sleep(60.0).then(free_ask(ref, Write(1))))
 
-    error = violation(scenario, time="latency")
+    error = violation(scenario, max_delay=0)
     assert error.within == 5
     assert str(error) == "'one' must become true within 5 s, but did not"
     assert pickle.loads(pickle.dumps(error)).within == 5
@@ -203,11 +203,9 @@ def test_leads_to(values: tuple[int, ...], within: float | None, ok: bool) -> No
         sim.run(pulse(ref, *values))
 
     for strategy in ("portfolio", "dpor"):
-        assert explore(scenario, 50, time="latency", strategy=strategy).ok is ok
+        assert explore(scenario, 50, max_delay=0, strategy=strategy).ok is ok
     if not ok:
-        assert "'one, two': the cause was true after step" in str(
-            violation(scenario, time="latency")
-        )
+        assert "'one, two': the cause was true after step" in str(violation(scenario, max_delay=0))
 
 
 def test_an_effect_after_its_deadline_is_too_late() -> None:
@@ -219,7 +217,7 @@ def test_an_effect_after_its_deadline_is_too_late() -> None:
         )
         sim.run(pulse(ref, 1, 2))
 
-    error = violation(scenario, time="latency")
+    error = violation(scenario, max_delay=0)
     text = f"'one, two': the cause was true after step {error.step}, but the effect was not within "
     assert str(error) == f"{text}0.5 s"
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -373,7 +374,7 @@ def test_a_heartbeat_is_no_livelock_and_nothing_that_can_be_exhausted(strategy: 
     def scenario(sim: Simulation) -> None:
         sim.run(free_ask(sim.spawn(Heart, "heart"), Add(1)))
 
-    verdict = explore(scenario, 300, strategy=strategy, time="async")
+    verdict = explore(scenario, 300, strategy=strategy, max_delay=math.inf)
     assert verdict.ok
     assert not verdict.exhausted
     assert verdict.steps < 150 * verdict.runs
@@ -386,7 +387,7 @@ def test_dpor_ends_by_itself_where_it_cannot_exhaust() -> None:
         sim.spawn(Heart, "heart")
         sim.run(free_ask(sim.spawn(Log, "log"), Add(1)))
 
-    verdict = explore(scenario, 2_000, strategy="dpor", time="async")
+    verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf)
     assert (verdict.ok, verdict.exhausted) == (True, False)
     assert verdict.runs < 2_000
 
@@ -397,7 +398,7 @@ def test_dpor_finds_a_race_beside_a_heartbeat() -> None:
         sim.run_all([free_ask(ref, Add(n)) for n in (1, 2, 3)])
         assert [n for n in sim.actor(ref).numbers if n] != [3, 2, 1]
 
-    assert not explore(scenario, 100, strategy="dpor", time="async").ok
+    assert not explore(scenario, 100, strategy="dpor", max_delay=math.inf).ok
 
 
 def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> None:
@@ -433,7 +434,7 @@ def test_timers_in_a_row_that_end_are_exhausted() -> None:
         came.add(tuple(sim.actor(ref).numbers))
 
     came: set[tuple[int, ...]] = set()
-    assert explore(scenario, strategy="dpor", time="async").exhausted
+    assert explore(scenario, strategy="dpor", max_delay=math.inf).exhausted
     assert came == {(1, 2), (2, 1)}
 
 
@@ -500,7 +501,7 @@ def test_dpor_sees_who_subscribes_when_and_what_is_published_first(group: str | 
         sim.settle()
         seen.add(tuple(heard))
 
-    assert explore(scenario, strategy="dpor", time="latency").exhausted
+    assert explore(scenario, strategy="dpor", max_delay=0).exhausted
     assert seen == {(), (1,), (2,), (1, 2), (2, 1)}
 
 

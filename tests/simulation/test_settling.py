@@ -129,7 +129,7 @@ def test_a_core_that_has_healed_may_need_its_heartbeats_for_its_progress() -> No
         sim.goal(lambda: 2 < sim.actor(ActorRef.at("/heart")).beats < 60, name="progress")
 
     faults = Faults(buggify=True, heal=["/heart"])
-    verdict = explore(scenario, 20, time="latency", strategy="random", faults=faults)
+    verdict = explore(scenario, 20, max_delay=0, strategy="random", faults=faults)
     assert verdict.ok, verdict
 
 

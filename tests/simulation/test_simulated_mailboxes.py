@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, get_args
@@ -143,4 +144,4 @@ def test_a_reply_on_its_way_belongs_to_a_message_that_was_handled() -> None:
         except AskTimeout:
             assert handled
 
-    assert explore(scenario, schedules=50, time="async").ok
+    assert explore(scenario, schedules=50, max_delay=math.inf).ok

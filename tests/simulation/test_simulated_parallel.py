@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from dataclasses import dataclass
 from typing import Any
 
@@ -110,14 +111,14 @@ def test_the_branches_of_a_zip_overtake_each_other_where_replies_do() -> None:
 
 
 def test_a_timeout_beats_a_message_only_in_async_time() -> None:
-    assert outcomes(timing_out, time="latency") == {"Succeeded"}
-    assert outcomes(timing_out, time="async") == {"Succeeded", "Timeout"}
+    assert outcomes(timing_out, max_delay=0) == {"Succeeded"}
+    assert outcomes(timing_out, max_delay=math.inf) == {"Succeeded", "Timeout"}
 
 
 @pytest.mark.parametrize("scenario", [racing, gathering_of_two, timing_out])
 def test_a_run_with_branches_replays_from_its_token(scenario: Any) -> None:
     for seed in range(10):
-        run = simulate(scenario, seed=seed, time="async")
+        run = simulate(scenario, seed=seed, max_delay=math.inf)
         again = replay(scenario, run.token)
         assert (again.value, again.digest) == (run.value, run.digest)
         assert again.trace == run.trace
@@ -165,7 +166,7 @@ def test_where_the_interrupt_of_a_deadline_reaches_an_ask_has_no_timer_of_its_ow
         outcome = sim.run(asking.deadline(20).deadline(5).exit())
         return type(outcome).__name__
 
-    assert outcomes(scenario, time="latency") == {"FailedWith"}
+    assert outcomes(scenario, max_delay=0) == {"FailedWith"}
 
 
 # ------------------------------------------------------------ who waits for what

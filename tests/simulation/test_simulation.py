@@ -876,17 +876,17 @@ def test_the_broken_down_time_is_virtual_too() -> None:
 
 def test_a_verdict_says_its_numbers() -> None:
     assert str(explore(in_turn)) == (
-        "1 schedule (strategy portfolio, seed 0, time bounded, no faults), all schedules tried: "
+        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), all schedules tried: "
         "no failure"
     )
     text = str(explore(two_tells, 5000))
     assert text == (
-        "191 runs of 20 schedules (strategy portfolio, seed 0, time bounded, no faults), "
+        "191 runs of 20 schedules (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), "
         "all schedules tried: no failure"
     )
     text = str(explore(two_tells, 5, strategy="deviations"))
     assert text.startswith(
-        "5 schedules (strategy deviations, seed 0, time bounded, no faults): no failure; "
+        "5 schedules (strategy deviations, seed 0, order any, max_delay 1 s, no faults): no failure; "
     )
 
 
@@ -894,7 +894,7 @@ def test_a_sometimes_report_says_only_that() -> None:
     verdict = explore(lambda sim: sim.sometimes(False, "luck"), 5)
     assert str(verdict) == (
         "Violation: 'luck' must be true in some run, but was false in all runs\n\n"
-        "  it never happened in 1 schedule (strategy portfolio, seed 0, time bounded, no faults)"
+        "  it never happened in 1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults)"
     )
 
 

@@ -77,7 +77,7 @@ def test_a_scenario_that_spins_sees_what_happens_meanwhile(
     async def counted(sim: Simulation) -> None:
         answers.append(await scenario(sim))
 
-    verdict = explore(counted, 50, time="latency")
+    verdict = explore(counted, 50, max_delay=0)
     assert verdict.failure is None
     assert set(answers) == {1}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -195,7 +196,7 @@ def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
         generated(seed, set(), rich=bool(seed % 2))(sim)
         ended += 1
 
-    verdict = explore(scenario, 2_000, strategy="dpor", time="async", audit=0)
+    verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf, audit=0)
     assert verdict.exhausted
     assert verdict.runs - ended < 0.05 * verdict.runs
 

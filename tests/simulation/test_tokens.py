@@ -244,7 +244,7 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
         counter()(sim)
 
     plan = crash("/nobody", at=3.0)
-    failure = failure_of(scenario, faults=Faults(0, plan=plan), time="latency")
+    failure = failure_of(scenario, faults=Faults(0, plan=plan), max_delay=0)
     faults = decode(failure.token, "scenario").script.faults
     assert [(fault.kind, fault.target, fault.at) for fault in faults] == [
         ("crash", "/nobody", 3 * 10**9)

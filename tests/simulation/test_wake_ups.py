@@ -80,7 +80,7 @@ def test_a_message_may_come_between_two_turns_of_a_task() -> None:
         log.append("task")
         await asyncio.sleep(1)
 
-    assert outcomes(scenario, time="latency") == {("message", "task"), ("task", "message")}
+    assert outcomes(scenario, max_delay=0) == {("message", "task"), ("task", "message")}
 
 
 def test_whoever_makes_a_task_and_lets_others_run_finds_it_begun() -> None:
@@ -246,7 +246,7 @@ async def two_sleeps(first: float, second: float, log: list[Any]) -> None:
 def test_sleeps_that_end_close_together_end_in_any_order(
     second: float, options: dict[str, Any], orders: int
 ) -> None:
-    found = outcomes(lambda _, log: two_sleeps(1.0, second, log), time="latency", **options)
+    found = outcomes(lambda _, log: two_sleeps(1.0, second, log), max_delay=0, **options)
     assert len(found) == orders
 
 
@@ -285,7 +285,7 @@ def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
     assert verdict.ok
     assert "allowed: TimeoutError (came early)" in str(verdict)
     assert not explore(partial(guarded, lost=True)).ok
-    assert not explore(guarded, time="async").ok
+    assert not explore(guarded, max_delay=math.inf).ok
 
 
 def test_a_failure_by_an_early_timeout_says_how_to_leave_these_out() -> None:
@@ -295,8 +295,8 @@ def test_a_failure_by_an_early_timeout_says_how_to_leave_these_out() -> None:
 
     text = str(explore(scenario))
     assert "ended: the timer fired before other work finished\n" in text
-    assert 'explore with time="latency"' in text
-    assert explore(scenario, time="latency").ok
+    assert "explore with max_delay=0" in text
+    assert explore(scenario, max_delay=0).ok
 
 
 def test_a_test_without_actors_is_told_to_use_a_fake() -> None:
@@ -324,8 +324,8 @@ def test_a_token_holds_how_exact_sleeps_are() -> None:
         await two_sleeps(1.0, 1.2, log)
         assert log == [1.0, 1.2]
 
-    assert explore(scenario, time="latency").ok
-    failure = explore(scenario, time="latency", jitter=0.3).failure
+    assert explore(scenario, max_delay=0).ok
+    failure = explore(scenario, max_delay=0, jitter=0.3).failure
     assert failure is not None
     assert repr(replay(scenario, failure.token).error) == repr(failure.error)
 

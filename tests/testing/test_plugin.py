@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import tomllib
 from importlib import import_module
 from pathlib import Path
@@ -415,7 +416,7 @@ def test_a_token_of_another_time_mode_is_not_held_against_the_test(session: Sess
     body = """
 from effactor import free_ask
 from races import Get
-@pytest.mark.explore(time="async")
+@pytest.mark.explore(max_delay=math.inf)
 def test_waits(sim):
     counter = sim.spawn(Counter, "counter")
     assert sim.run(free_ask(counter, Get(), timeout=1).attempt()).value_or(None) == 0

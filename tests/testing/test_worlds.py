@@ -209,7 +209,7 @@ def test_random_programs_differ_between_examples() -> None:
 
 def test_tokens_of_drawn_runs_replay_them() -> None:
     @settings(QUICK, max_examples=20)
-    @given(world=worlds(time="latency"))
+    @given(world=worlds(max_delay=0))
     def test_replays(world: World) -> None:
         def scenario(sim: Simulation) -> int:
             return count(sim, 3)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import Any, assert_type
 
@@ -51,7 +52,7 @@ def silent(sim: Simulation) -> None:
 
 
 assert_type(simulate(count), Run[int])
-assert_type(simulate(pure("a"), seed=1, time="async"), Run[str])
+assert_type(simulate(pure("a"), seed=1, max_delay=math.inf), Run[str])
 assert_type(simulate(scenario), Run[int])
 assert_type(simulate(in_steps, 2), Run[str])
 assert_type(simulate(silent), Run[None])
@@ -66,7 +67,7 @@ assert_type(replay(in_steps, "ef4:"), Run[str])
 assert_type(replay(without_actors, "ef4:"), Run[str])
 
 assert_type(explore(count), Verdict)
-assert_type(explore(scenario, schedules=10, time="latency"), Verdict)
+assert_type(explore(scenario, schedules=10, max_delay=0), Verdict)
 assert_type(explore(in_steps), Verdict)
 assert_type(explore(without_actors), Verdict)
 explore(loads)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

@@ -43,7 +43,7 @@ def test_a_declined_card_releases_the_goods() -> None:
         with pytest.raises(NoStock):
             sim.run(checkout(shop, BOB))
 
-    verdict = explore(scenario, schedules=50, time="latency")
+    verdict = explore(scenario, schedules=50, max_delay=0)
     assert verdict, str(verdict)
 
 
@@ -55,7 +55,7 @@ def test_each_buyer_is_notified() -> None:
         sent = sim.actor(ActorRef.at("/notifications")).sent
         assert sent == ["Ada, your order A-1 is on its way"]
 
-    verdict = explore(scenario, schedules=50, time="latency")
+    verdict = explore(scenario, schedules=50, max_delay=0)
     assert verdict, str(verdict)
 
 

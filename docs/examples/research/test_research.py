@@ -104,7 +104,7 @@ def test_cancelling_a_run_cancels_all_its_tasks() -> None:
         assert sim.system.actors() == {}
 
     for last in range(1, 40, 3):
-        verdict = explore(partial(scenario, last=last), schedules=5, time="latency")
+        verdict = explore(partial(scenario, last=last), schedules=5, max_delay=0)
         assert verdict, str(verdict)
 
 

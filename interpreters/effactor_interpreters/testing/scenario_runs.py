@@ -18,7 +18,7 @@ import pytest
 from typing_extensions import override
 
 from effactor.errors import BadToken, EffactorError, EscapedEffect, NonDeterminism, Violation
-from effactor_interpreters.simulation.choices.conditions import conditions_of
+from effactor_interpreters.simulation.choices.conditions import CALM, conditions_of
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
@@ -268,11 +268,8 @@ def _again(
 
 def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
     """Say what a token has that the test's present conditions exclude."""
-    for name, had, usual in (
-        ("time", recording.time, "bounded"),
-        ("delivery", recording.delivery, "fifo"),
-    ):
-        asked = settings.get(name, usual)
+    for name in ("order", "max_delay", "delivery"):
+        had, asked = getattr(recording.conditions, name), settings.get(name, getattr(CALM, name))
         if had != asked:
             return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
     conditions = conditions_of(

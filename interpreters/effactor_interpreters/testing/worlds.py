@@ -17,7 +17,13 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import TypeVar, override
 
-from effactor_interpreters.simulation.choices.conditions import CALM, Conditions, conditions_of
+from effactor_interpreters.simulation.choices.conditions import (
+    CALM,
+    MAX_DELAY,
+    Conditions,
+    TaskOrder,
+    conditions_of,
+)
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.trials import Trials
@@ -25,7 +31,6 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
-    check_time,
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
@@ -41,7 +46,6 @@ if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -163,7 +167,6 @@ class World:
         self._source: random.Random | None = None
         self._strategy = "portfolio"
         self._schedules = 1
-        self._time: TimeMode = "bounded"
         self._max_steps = MAX_STEPS
         self._conditions = CALM
         self._ran: list[str] = []
@@ -175,7 +178,6 @@ class World:
         source: random.Random,
         strategy: str,
         schedules: int,
-        time: TimeMode,
         max_steps: int,
         conditions: Conditions,
     ) -> World:
@@ -185,7 +187,6 @@ class World:
             source: Hypothesis' source of random choices.
             strategy: How to choose the schedules.
             schedules: Number of schedules for each run.
-            time: See `explore`.
             max_steps: Number of steps after which a run counts as a livelock.
             conditions: The network and the faults.
 
@@ -194,7 +195,7 @@ class World:
         """
         world = cls()
         world._source, world._strategy, world._schedules = source, strategy, schedules
-        world._time, world._max_steps, world._conditions = time, max_steps, conditions
+        world._max_steps, world._conditions = max_steps, conditions
         return world
 
     @property
@@ -263,7 +264,7 @@ class World:
         return self.run(run_all)
 
     def _trials(self, scenario: Any) -> Trials:
-        return Trials(scenario, 0, self._time, self._max_steps, self._conditions)
+        return Trials(scenario, 0, self._max_steps, self._conditions)
 
     def _next(self, scenario: Any) -> Run[Any]:
         if self._source is None:
@@ -350,7 +351,6 @@ def _drawn(
     draw: st.DrawFn,
     strategy: str,
     schedules: int,
-    time: TimeMode,
     max_steps: int,
     conditions: Conditions,
 ) -> World:
@@ -358,7 +358,7 @@ def _drawn(
         # What has to be looked through for the patches is looked through now: Hypothesis has a
         # deadline for the test, in which the first example must not be slower than the others.
         source = draw(st.randoms(use_true_random=False))
-    return World.drawn(source, strategy, schedules, time, max_steps, conditions)
+    return World.drawn(source, strategy, schedules, max_steps, conditions)
 
 
 def worlds(
@@ -369,7 +369,8 @@ def worlds(
     delivery: Order = "fifo",
     lossy: bool = False,
     duplicating: bool = False,
-    time: TimeMode = "bounded",
+    order: TaskOrder = "any",
+    max_delay: float = MAX_DELAY,
     max_steps: int = MAX_STEPS,
 ) -> st.SearchStrategy[World]:
     """Return a Hypothesis strategy for simulations, for `@given`.
@@ -388,7 +389,9 @@ def worlds(
         delivery: The order of messages, see `explore`.
         lossy: Whether any message may be lost.
         duplicating: Whether any message may be delivered twice.
-        time: Whether timers may fire early, see `explore`.
+        order: The order of ready tasks and callbacks: `"any"`, or exactly that of `"asyncio"`.
+        max_delay: By how many seconds in all sleeps, packets, messages and replies may be late,
+            see `explore`.
         max_steps: Number of steps after which a run counts as a livelock.
 
     Returns:
@@ -397,7 +400,6 @@ def worlds(
     Raises:
         ValueError: If an argument is out of range.
     """
-    check_time("worlds", time)
     check_count("worlds", "schedules", schedules)
     check_count("worlds", "max_steps", max_steps)
     if strategy not in STRATEGIES:
@@ -406,5 +408,13 @@ def worlds(
             f"worlds: strategy must be one of {known}, got {strategy!r}; the other strategies of "
             "explore cannot be combined with Hypothesis"
         )
-    conditions = conditions_of("worlds", faults, delivery, lossy=lossy, duplicating=duplicating)
-    return _drawn(strategy, schedules, time, max_steps, conditions)
+    conditions = conditions_of(
+        "worlds",
+        faults,
+        delivery,
+        lossy=lossy,
+        duplicating=duplicating,
+        order=order,
+        max_delay=max_delay,
+    )
+    return _drawn(strategy, schedules, max_steps, conditions)

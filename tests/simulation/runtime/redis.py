@@ -140,4 +140,4 @@ async def processes_in_calm(play: Play) -> None:
 
 SCENARIOS = (processes_in_trouble, processes_in_calm)
 
-CONDITIONS: Final[dict[str, dict[str, Any]]] = {"processes_in_calm": {"time": "latency"}}
+CONDITIONS: Final[dict[str, dict[str, Any]]] = {"processes_in_calm": {"max_delay": 0}}

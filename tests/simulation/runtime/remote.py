@@ -299,6 +299,6 @@ SCENARIOS = (asks_between_processes, mailboxes_of_processes, virtual_actors_of_p
 
 CONDITIONS: Final[dict[str, dict[str, Any]]] = {
     # Leases hold only if no process is slower than its own timers.
-    "mailboxes_of_processes": {"time": "latency"},
-    "virtual_actors_of_processes": {"time": "latency"},
+    "mailboxes_of_processes": {"max_delay": 0},
+    "virtual_actors_of_processes": {"max_delay": 0},
 }

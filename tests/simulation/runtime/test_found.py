@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import AsyncIterator
 from functools import partial
 from typing import Any
@@ -181,7 +182,7 @@ async def _leaves_one_behind(sim: Simulation) -> None:
 
 
 def test_the_ask_of_an_actor_that_is_left_behind_leaves_no_timer() -> None:
-    verdict = explore(_leaves_one_behind, 500, time="async")
+    verdict = explore(_leaves_one_behind, 500, max_delay=math.inf)
     assert verdict.failure is None, verdict.failure
 
 
@@ -273,5 +274,5 @@ def test_a_worker_that_cleans_up_in_a_shutdown_has_not_failed() -> None:
             with pytest.raises(ActorStopped):
                 await each
 
-    verdict = explore(scenario, 500, time="latency")
+    verdict = explore(scenario, 500, max_delay=0)
     assert verdict.ok, verdict

@@ -7,6 +7,7 @@ Virtual actors have theirs in `test_virtual_actors`.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from typing import Any
 
@@ -122,7 +123,7 @@ def test_every_invariant_holds_in(scenario: Scenario) -> None:
 @each
 def test_a_token_replays(scenario: Scenario) -> None:
     seen: Counter[str] = Counter()
-    run = simulate(with_workload(scenario, 1, seen), seed=1, time="async")
+    run = simulate(with_workload(scenario, 1, seen), seed=1, max_delay=math.inf)
     again = replay(with_workload(scenario, 1, seen), run.token)
     assert again.digest == run.digest
 

@@ -441,7 +441,7 @@ async def topics_of_two_systems(play: Play) -> None:
 SCENARIOS = (topics_in_calm, topics_in_trouble, topics_of_two_systems)
 
 CONDITIONS: Final[dict[str, dict[str, Any]]] = {
-    "topics_in_calm": {"time": "latency"},
+    "topics_in_calm": {"max_delay": 0},
     "topics_in_trouble": {
         "faults": Faults(2, drop=True, duplicate=True, delay=True, pause=True),
     },

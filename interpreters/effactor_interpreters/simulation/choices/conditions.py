@@ -1,9 +1,10 @@
-"""`Conditions`: in which order messages arrive in a run, and which faults may happen."""
+"""`Conditions`: what may vary in a run, and which faults may happen."""
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from effactor._arguments import number
 from effactor._quoting import quoted
@@ -14,14 +15,17 @@ from effactor_interpreters.simulation.events.in_flight import Order, check_deliv
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from effactor_interpreters.simulation.choices.token import TimeMode
+TaskOrder = Literal["any", "asyncio"]
+TASK_ORDERS: Final[tuple[TaskOrder, ...]] = get_args(TaskOrder)
 
+MAX_DELAY: Final = 1.0
+"""The default number of seconds by which calls may be late in one run."""
 
 JITTER: Final = 0.1
 """The default part of its time by which a sleep may take longer than another."""
 
 NO_FAULTS: Final = "no faults"
-USUAL: Final = frozenset(("time bounded", NO_FAULTS))
+USUAL: Final = frozenset(("order any", "max_delay 1 s", NO_FAULTS))
 """What is said of the conditions that `explore` has by default."""
 
 _NAMED: Final = 3
@@ -30,7 +34,7 @@ _MOST_JITTER: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """The network of a run, and what may go wrong.
+    """What may vary in a run, and what may go wrong.
 
     Attributes:
         delivery: In which order messages arrive.
@@ -38,6 +42,8 @@ class Conditions:
         duplicating: Whether any message may come twice.
         faults: What else is planned and permitted.
         jitter: By what part of its time a sleep of asyncio may take longer than another.
+        order: In which order ready tasks and callbacks run.
+        max_delay: By how many seconds in all sleeps, packets, messages and replies may be late.
     """
 
     delivery: Order = "fifo"
@@ -45,6 +51,13 @@ class Conditions:
     duplicating: bool = False
     faults: Faults | None = None
     jitter: float = JITTER
+    order: TaskOrder = "any"
+    max_delay: float = MAX_DELAY
+
+    @property
+    def is_calm(self) -> bool:
+        """Whether no fault is planned or permitted."""
+        return self.faults is None and not (self.lossy or self.duplicating)
 
     @property
     def may_fail(self) -> bool:
@@ -53,8 +66,8 @@ class Conditions:
 
     @property
     def reduces(self) -> bool:
-        """Whether partial-order reduction finds all outcomes: it knows nothing of faults."""
-        return replace(self, jitter=JITTER) == CALM
+        """Whether partial-order reduction finds all outcomes: it knows no faults and no turns."""
+        return self.is_calm and self.delivery == "fifo" and self.order == "any"
 
     def proves(self, strategy: str) -> bool:
         """Tell whether a strategy that has no schedule left has found all outcomes.
@@ -80,13 +93,13 @@ class Conditions:
         kinds = {*self.chosen, *(fault.kind for fault in plan)}
         return tuple(kind for kind in KINDS if kind in kinds)
 
-    def in_words(self, time: TimeMode, injected: Mapping[str, int] | None = None) -> list[str]:
+    def in_words(self, injected: Mapping[str, int] | None = None) -> list[str]:
         """Say in words under which conditions the runs took place: a finding holds only for these.
 
         Returns:
-            Texts such as `time async` and `at most 2 faults`.
+            Texts such as `max_delay 1 s` and `at most 2 faults`.
         """
-        said = [f"time {time}"]
+        said = [f"order {self.order}", f"max_delay {self.max_delay:g} s".replace("inf s", "inf")]
         said += [] if self.jitter == JITTER else [f"jitter {self.jitter:g}"]
         said += [] if self.delivery == "fifo" else [f"delivery {self.delivery}"]
         said += ["lossy"] if self.lossy else []
@@ -135,6 +148,8 @@ def conditions_of(
     lossy: bool,
     duplicating: bool,
     jitter: float = JITTER,
+    order: TaskOrder = "any",
+    max_delay: float = MAX_DELAY,
 ) -> Conditions:
     """Check the arguments of `explore` and `simulate`.
 
@@ -142,6 +157,10 @@ def conditions_of(
         faults: What may go wrong, or None.
     """
     number(where, "jitter", jitter, kind="part of a sleep's time, such as 0.1", most=_MOST_JITTER)
+    if order not in TASK_ORDERS:
+        raise ValueError(f'{where}: order must be "any" or "asyncio", got {quoted(order)}')
+    if max_delay != math.inf:
+        number(where, "max_delay", max_delay, others=", or math.inf")
     check_faults(where, faults)
     check_delivery(where, delivery)
     for name, flag in (("lossy", lossy), ("duplicating", duplicating)):
@@ -150,8 +169,7 @@ def conditions_of(
                 f"{where}: {name} must be True or False, got {quoted(flag)}; for a bounded "
                 "number of faults write faults=Faults(...)"
             )
-    made = Conditions(delivery, lossy, duplicating, faults, round(jitter, 3))
-    return CALM if made == CALM else made  # runs compare it by `is`
+    return Conditions(delivery, lossy, duplicating, faults, round(jitter, 3), order, max_delay)
 
 
 def check_reduction(where: str, strategy: str, conditions: Conditions) -> None:

@@ -1,6 +1,6 @@
 """Write and read tokens: one line of text that replays a run.
 
-`ef4:` and base64 of: conditions (time mode, delivery, whether it failed), jitter, fingerprints of
+`ef5:` and base64 of: conditions (order, delivery, whether it failed), jitter, delay, fingerprints of
 the scenario's name and of the program, seed, deviations, faults, checksum. A deviation is the
 distance from the previous one, the index, and the identities of the event and of the default;
 a fault says what happened to whom, so that it needs no plan to happen again. So a token is as long
@@ -15,11 +15,12 @@ from __future__ import annotations
 import base64
 import zlib
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Literal, get_args
+from typing import TYPE_CHECKING, Any, Final, get_args
 
 from effactor._quoting import quoted
 from effactor.errors import BadToken
 from effactor.faults._fault import RECORDED, check_clock
+from effactor_interpreters.simulation.choices.conditions import TASK_ORDERS, Conditions
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
     Deviation,
@@ -27,18 +28,15 @@ from effactor_interpreters.simulation.choices.script import (
     RecordedFault,
     Script,
 )
-from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
+from effactor_interpreters.simulation.events.in_flight import ORDERS
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable
 
     from effactor.traces._record import Kind
 
-TimeMode = Literal["async", "latency", "bounded"]
-
-PREFIX: Final = "ef4:"
-_OLD: Final = ("ef1:", "ef2:", "ef3:")
-_MODES: Final[tuple[TimeMode, ...]] = get_args(TimeMode)
+PREFIX: Final = "ef5:"
+_OLD: Final = ("ef1:", "ef2:", "ef3:", "ef4:")
 _JITTERS: Final = 1000
 """Parts of a sleep's time, as tokens count them."""
 _PLACES: Final[tuple[Place, ...]] = get_args(Place)
@@ -62,9 +60,7 @@ class Recording:
     Attributes:
         scenario: Name of the scenario or program.
         seed: Seed of the program's randomness.
-        time: When timers may fire.
-        delivery: In which order messages arrive.
-        jitter: By what part of its time a sleep may take longer than another.
+        conditions: What could vary; the faults are in the script.
         script: What the run did against the default.
         program: Fingerprint of what the programs and actors did: see `fingerprint`.
         failed: Whether the run failed.
@@ -72,19 +68,19 @@ class Recording:
 
     scenario: str
     seed: int
-    time: TimeMode
+    conditions: Conditions
     script: Script = field(default_factory=Script)
-    delivery: Order = "fifo"
-    jitter: float = 0.0
     program: int = 0
     failed: bool = False
 
     def encode(self) -> str:
         """Write the token."""
         data = bytearray()
-        delivery = ORDERS.index(self.delivery) + len(ORDERS) * self.failed
-        _varint(data, _MODES.index(self.time) + len(_MODES) * delivery)
-        _varint(data, round(self.jitter * _JITTERS))
+        had = self.conditions
+        delivery = ORDERS.index(had.delivery) + len(ORDERS) * self.failed
+        _varint(data, TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery)
+        _varint(data, round(had.jitter * _JITTERS))
+        _text(data, repr(had.max_delay).removesuffix(".0"))
         data += _short(self.scenario).to_bytes(2, "big") + self.program.to_bytes(2, "big")
         _varint(data, self.seed)
         _varint(data, len(self.script.deviations))
@@ -103,10 +99,8 @@ class Recording:
             numbers = fault.at, fault.events, fault.message, fault.lasting + 1, fault.default
             for number in numbers:
                 _varint(data, number)
-            for text in (fault.target, fault.detail):
-                written = text.encode()
-                _varint(data, len(written))
-                data += written
+            _text(data, fault.target)
+            _text(data, fault.detail)
         data += zlib.crc32(data).to_bytes(4, "big")[:2]
         return PREFIX + base64.urlsafe_b64encode(bytes(data)).decode().rstrip("=")
 
@@ -185,9 +179,11 @@ def decode(token: str, scenario: str | None) -> Recording:
 
 
 def _read(reader: _Reader, scenario: str | None) -> Recording | None:
-    conditions, time = divmod(reader.varint(), len(_MODES))
+    conditions, order = divmod(reader.varint(), len(TASK_ORDERS))
     failed, delivery = divmod(conditions, len(ORDERS))
-    jitter = reader.varint() / _JITTERS
+    jitter, max_delay = reader.varint() / _JITTERS, float(reader.text())
+    if not max_delay >= 0:
+        raise ValueError(max_delay)
     name, program = reader.fixed(2), reader.fixed(2)
     if scenario is not None and name != _short(scenario):
         return None
@@ -211,8 +207,14 @@ def _read(reader: _Reader, scenario: str | None) -> Recording | None:
             RecordedFault(kind, target, place, at, events, message, detail, lasting - 1, default)
         )
     script = Script(tuple(deviations), tuple(faults))
-    order = ORDERS[delivery]
-    return Recording(scenario or "", seed, _MODES[time], script, order, jitter, program, failed > 0)
+    had = Conditions(ORDERS[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay)
+    return Recording(scenario or "", seed, had, script, program, failed > 0)
+
+
+def _text(data: bytearray, text: str) -> None:
+    written = text.encode()
+    _varint(data, len(written))
+    data += written
 
 
 def _varint(data: bytearray, number: int) -> None:

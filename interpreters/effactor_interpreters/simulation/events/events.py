@@ -433,15 +433,17 @@ class Firing(Event):
     Attributes:
         timer: The timer.
         is_early: Whether other events are still pending that should come before it.
+        delay: How many nanoseconds longer these have to wait because of it.
     """
 
-    __slots__ = ("is_early", "timer")
+    __slots__ = ("delay", "is_early", "timer")
 
-    def __init__(self, timer: VirtualTimer, *, is_early: bool = False) -> None:
+    def __init__(self, timer: VirtualTimer, *, is_early: bool = False, delay: int = 0) -> None:
         source = timer.source
         super().__init__(timer.step, timer.seq, timer.key, source, source, timer.what)
         self.timer: VirtualTimer = timer
         self.is_early: bool = is_early
+        self.delay: int = delay
 
     @property
     @override

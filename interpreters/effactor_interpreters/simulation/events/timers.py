@@ -1,12 +1,15 @@
 """Virtual timers, in the order of their deadlines.
 
 A sleep of asyncio stands for work outside, whose exact duration is unknown. So sleeps that would
-end close together may end in any order, and a timeout may end before them.
+end close together may end in any order (the jitter), and within `max_delay` any timer may end before
+them. All other timers are on time. So is a pause, a sleep in the test function itself: it waits for
+work, and would be a false alarm if it ended before that.
 """
 
 from __future__ import annotations
 
 import heapq
+import math
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
@@ -56,10 +59,15 @@ class VirtualTimer:
         step: The step in which it was set.
         seq: Its place among timers of the same deadline.
         key: Its identity, see `Event`.
+        lasts: For how many nanoseconds it was set.
+        is_work: Whether it is a sleep that may be late.
+        is_pause: Whether it is a sleep in the test function.
+        late_until: The step up to which it comes last, because it was overtaken.
     """
 
     __slots__ = (
         *("callback", "cancelled", "key", "latest", "seq", "source", "step", "what", "when"),
+        *("is_pause", "is_work", "lasts", "late_until"),
     )
 
     def __init__(
@@ -71,10 +79,14 @@ class VirtualTimer:
         what: str,
         source: str,
         callback: Callable[[], object],
-        slack: int = 0,
+        lasts: int = 0,
     ) -> None:
         self.when: int = when
-        self.latest: int = when + slack
+        self.latest: int = when
+        self.lasts: int = lasts
+        self.is_work: bool = False
+        self.is_pause: bool = False
+        self.late_until: int = 0
         self.seq: int = seq
         self.key: tuple[Any, ...] = key
         self.step: int = step
@@ -92,16 +104,18 @@ class VirtualTimer:
         """Make sure that it never fires."""
         self.cancelled = True
 
-    @property
-    def is_sleep(self) -> bool:
-        """Whether it stands for work outside."""
-        return self.latest > self.when
+    def is_before(self, other: VirtualTimer, *, beats: bool, exact: bool = False) -> bool:
+        """Tell whether it has to fire, or be cancelled, before another may fire.
 
-    def is_before(self, other: VirtualTimer, *, beats: bool) -> bool:
-        """Tell whether it has to fire, or be cancelled, before another may fire."""
-        if other.is_sleep:
-            return self.latest < other.when
-        return self.when < other.when and not (beats and self.is_sleep)
+        Args:
+            beats: Whether sleeps may be late.
+            exact: Whether timers with equal deadlines fire in the order in which they were set.
+        """
+        if self.is_work and beats and not other.is_pause:
+            return False
+        if exact and not (self.is_work and other.is_work):
+            return self < other
+        return (self.latest if other.is_work else self.when) < other.when
 
     def __lt__(self, other: VirtualTimer) -> bool:
         return (self.when, self.seq) < (other.when, other.seq)
@@ -112,14 +126,18 @@ class Timers:
 
     Attributes:
         heap: They, the next one first, and some that were cancelled.
+        recent: The same in the order in which they were set, for `Reach`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, exact: bool) -> None:
         self.heap: list[VirtualTimer] = []
+        self.recent: list[VirtualTimer] = []
+        self._exact = exact
 
     def add(self, timer: VirtualTimer) -> None:
         """Set *timer*."""
         heapq.heappush(self.heap, timer)
+        self.recent.append(timer)
 
     def due(self, *, beats: bool = False) -> list[VirtualTimer]:
         """List the timers that may be next, those with the earliest deadline first."""
@@ -130,16 +148,16 @@ class Timers:
             return []
         first = heap[0]
         # Any other that may be next is behind one of the first one's children in the heap.
-        if not (beats and first.is_sleep) and all(c.when > first.latest for c in heap[1:3]):
+        if not (beats and first.is_work) and all(c.when > first.latest for c in heap[1:3]):
             return [first]
-        return _next_of(sorted(t for t in heap if not t.cancelled), beats=beats)
+        return self._next_of(sorted(t for t in heap if not t.cancelled), beats=beats)
 
     def due_except(
         self, stopped: Callable[[VirtualTimer], bool], *, beats: bool
     ) -> list[VirtualTimer]:
         """List the same among those that are not stopped."""
         live = sorted(t for t in self.heap if not t.cancelled and not stopped(t))
-        return _next_of(live, beats=beats)
+        return self._next_of(live, beats=beats)
 
     def pending(self) -> list[VirtualTimer]:
         """List all that are set, in no order that means anything."""
@@ -152,13 +170,43 @@ class Timers:
             timer.when = when
         heapq.heapify(self.heap)
 
-
-def _next_of(timers: list[VirtualTimer], *, beats: bool) -> list[VirtualTimer]:
-    """Find the timers that may be next among all that are set, in the order of their deadlines."""
-    found: list[VirtualTimer] = []
-    for timer in timers:
-        if not any(before.is_before(timer, beats=beats) for before in found):
+    def _next_of(self, timers: list[VirtualTimer], *, beats: bool) -> list[VirtualTimer]:
+        """Find those that may be next among timers in the order of their deadlines."""
+        found: list[VirtualTimer] = []
+        on_time: list[VirtualTimer] = []
+        for timer in timers:
+            earlier = on_time if beats and not timer.is_pause else found
+            if any(each.is_before(timer, beats=beats, exact=self._exact) for each in earlier):
+                break  # no later one may come before this one, either
             found.append(timer)
-        elif not timer.is_sleep:
-            break  # neither a later timeout nor a later sleep may come before this one
-    return found
+            if not timer.is_work:
+                on_time.append(timer)
+        return found
+
+
+class Reach:
+    """Finds out which `max_delay` would let each timer fire.
+
+    Whenever something happens that could have been late, all of the time until a timer's deadline
+    is what that timer needs.
+
+    Attributes:
+        needed: The least delay in all that each timer has needed, in nanoseconds; 0 if it fired.
+    """
+
+    def __init__(self, timers: Timers) -> None:
+        self.needed: dict[VirtualTimer, int] = {}
+        self._timers = timers
+        self._noted = -1, 0
+
+    def note(self, on_time: int) -> None:
+        """Learn that something happens that could be late; *on_time* is now without all delays."""
+        recent = self._timers.recent
+        if self._noted == (on_time, len(recent)):
+            return
+        recent[:] = [timer for timer in recent if not (timer.cancelled or timer.is_work)]
+        self._noted = on_time, len(recent)
+        pause = min((timer.when for timer in recent if timer.is_pause), default=math.inf)
+        for timer in recent:
+            if timer.when < pause:  # nothing is late beyond a pause
+                self.needed[timer] = timer.when - on_time

@@ -8,25 +8,31 @@ does that takes longer: so one deviation is enough for others to overtake it.
 Callbacks of `call_soon` stay in order: what became ready later comes after them. Code that
 makes, wakes or cancels tasks and then awaits `asyncio.sleep(0)` continues after these tasks.
 
+With `order="asyncio"` only the first of them may go on.
+
 Code that calls `asyncio.sleep(0)` until something has happened is always ready. Once it comes
 back to the same place with the same variables, although nothing else has happened, it waits, as
-in one turn of a live loop after the other, until all that was under way has happened.
+in one turn of a live loop after the other, until all that was under way has happened. That is a rule
+of thumb, so the verdict then does not claim all schedules. A loop that counts is work, with all its
+orders, for its first 100 turns; in the test's own task it is there to let others run, and waits at
+once. Its turns take time, so that it can count until a timer fires, but does not reach a distant
+timeout.
 """
 
 from __future__ import annotations
 
 from gc import get_referents
-from itertools import zip_longest
+from sys import intern
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor_interpreters.simulation.events.events import Event, Firing, Key, short
+from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing, Key, short
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterator, Sequence
+    from collections.abc import Callable, Container, Iterator, Sequence
 
     from effactor.traces._record import Kind
     from effactor_interpreters.simulation.sandbox.loop import Callback
@@ -38,7 +44,13 @@ _BEFORE_TIMERS: Final = 100
 _IN_VAIN: Final = 2000
 """Turns after which nothing is expected of them, where there is no timer either."""
 
-_LATE: Final = 100
+_TURN: Final = 100_000
+"""Nanoseconds that a turn of a loop that counts is taken to last."""
+
+_SPARE: Final = 10_000
+"""Such turns in one run; then they count as those of any other busy-waiting."""
+
+LATE: Final = 100
 """So many events overtake one that is late: more would starve it, as no live loop does."""
 
 _FRAMES: Final = (("cr_frame", "cr_await"), ("gi_frame", "gi_yieldfrom"), ("ag_frame", "ag_await"))
@@ -56,10 +68,11 @@ class WakeUp(Event):
         waker: Path of the task or handler that has made or woken it; empty if that was none.
         is_callback: Whether what became ready later must come after it.
         is_late: Whether something else was preferred to it.
+        since: When it became ready, in nanoseconds.
         place: For one that has only let others go on, where it is: see `place_of`. Else None.
     """
 
-    __slots__ = ("begins", "callback", "is_callback", "is_late", "place", "waker")
+    __slots__ = ("begins", "callback", "is_callback", "is_late", "place", "since", "waker")
 
     def __init__(
         self,
@@ -79,6 +92,7 @@ class WakeUp(Event):
         self.callback: Callback = callback
         self.place: Any = place
         self.is_late: bool = False
+        self.since: int = 0
         self.waker: str = waker
         self.begins: bool = begins
         self.is_callback: bool = is_callback
@@ -117,17 +131,13 @@ def place_of(suspended: Any) -> list[Any]:
     """Say where a coroutine waits, and with which variables.
 
     Returns:
-        For each frame, the innermost last: its code, the instruction and the values of its
+        For each frame, the innermost last: its code, the instruction as text and the values of its
         variables.
     """
-    frames = list(frames_of(suspended))
-    found: list[Any] = []
-    for frame, inner in zip_longest(frames, frames[1:]):
-        variables = frame.f_locals
-        if inner is not None and inner.f_code.co_name == "sleep":
-            variables = {**variables, "_": None}  # `for _ in range(9): await asyncio.sleep(0)`
-        found += [frame.f_code, frame.f_lasti, *variables.values()]
-    return found
+    frames = frames_of(suspended)
+    return [
+        part for f in frames for part in (f.f_code, intern(str(f.f_lasti)), *f.f_locals.values())
+    ]
 
 
 class WakeUps:
@@ -139,37 +149,44 @@ class WakeUps:
         moves: How many steps have changed something, as far as that is known.
     """
 
-    __slots__ = ("_idle", "_places", "_since", "_step", "moves", "ready", "waiting")
-
-    def __init__(self) -> None:
+    def __init__(self, *, exact: bool) -> None:
         self.ready: list[WakeUp] = []
         self.waiting: list[WakeUp] = []
         self.moves: int = 0
-        self._places: dict[str, tuple[Any, int]] = {}  # where each was last, after which move
+        self._exact = exact
+        # Where each was last, after which move, and after how many turns in a row.
+        self._places: dict[str, tuple[Any, int, int]] = {}
         self._since = 0  # the last event that was under way when somebody began to busy-wait
         self._step = 0
         self._idle = 0  # turns of those that busy-wait since that step
+        self._spare = _SPARE
+        self._counts = False  # whether one of them has counted in its latest turn
 
-    def add(self, event: WakeUp) -> None:
+    def add(self, event: WakeUp, now: int) -> None:
         """Learn that somebody is ready."""
+        event.since = now
         place, last = event.place, self._places.pop(event.source, None)
+        queue = self.ready
         if place is not None:
-            if last is not None and _is_same(last[0], place):
-                self.moves -= 1  # its own step has changed nothing
-                if last[1] == self.moves:
-                    self._places[event.source] = last
-                    self.waiting.append(event)
-                    self._since = event.order[1]
-                    return
-            self._places[event.source] = place, self.moves
-        self.ready.append(event)
+            turns = 0
+            if last is not None:
+                same = _is_same(last[0], place)
+                turns = last[2] + 1 if same or not event.is_callback else 0
+                spins = same or (event.source == SCENARIO and _is_same(last[0], place, _is_like))
+                if turns > _BEFORE_TIMERS or (spins and not self._exact):
+                    self.moves -= 1  # its own step has changed nothing
+                    if last[1] == self.moves:
+                        queue, self._since = self.waiting, event.order[1]
+                        self._counts |= not same
+            self._places[event.source] = place, self.moves, turns
+        queue.append(event)
 
     def is_any_before(self, number: int, paused: Container[str]) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
         first = next((event for event in self.ready if event.target not in paused), None)
         return first is not None and first.order[1] < number
 
-    def among(self, others: list[Event]) -> list[Event]:
+    def among(self, others: list[Event], paused: Container[str]) -> list[Event]:
         """Add those that may go on to what else may happen.
 
         Returns:
@@ -184,10 +201,10 @@ class WakeUps:
         for event in self.ready:
             if event.place is None or event.source not in wakers:
                 able.append(event)
-            if event.is_callback:
+            if event.is_callback or (self._exact and event.target not in paused):
                 break
             wakers.add(event.waker)
-        oldest = self.ready[-1].order[1] - _LATE
+        oldest = self.ready[-1].order[1] - LATE
         late = [event for event in able if event.is_late and event.order[1] > oldest]
         if late:
             able = [event for event in able if event not in late]
@@ -203,6 +220,8 @@ class WakeUps:
             False if something else has to happen first.
         """
         others = [event for event in options if type(event) is not Firing]
+        if options:
+            world.options.left_out["orders within a loop around asyncio.sleep(0)"] = None
         if any(event.order[1] <= self._since for event in others):
             return False
         able = [each for each in self.waiting if each.target not in world.paused]
@@ -210,9 +229,14 @@ class WakeUps:
             self._step, self._idle = world.steps, 0
         if not others:
             self._idle += 1
-            if self._idle > (_BEFORE_TIMERS if options or not timers else _IN_VAIN):
+            passed = world.nanoseconds + self._idle * _TURN
+            is_due = any(type(each) is Firing and each.timer.when <= passed for each in options)
+            if self._counts and self._spare and not is_due:
+                self._spare -= 1
+            elif self._idle > (_BEFORE_TIMERS if options or not timers else _IN_VAIN):
                 return False
         if able:
+            self._counts = False
             self.waiting = [each for each in self.waiting if each.target in world.paused]
             for event in able:
                 self.moves += 1
@@ -230,9 +254,13 @@ class WakeUps:
             raise Livelock(steps + _IN_VAIN, tuple(f"{path} ({advice})" for path in paths))
 
 
-def _is_same(one: list[Any], other: list[Any]) -> bool:
-    return len(one) == len(other) and all(map(_is, one, other))
-
-
 def _is(one: Any, other: Any) -> bool:
     return one is other or (type(one) is int and one == other)
+
+
+def _is_like(one: Any, other: Any) -> bool:
+    return one is other or (type(one) is int and type(other) is int)
+
+
+def _is_same(one: list[Any], other: list[Any], same: Callable[[Any, Any], bool] = _is) -> bool:
+    return len(one) == len(other) and all(map(same, one, other))

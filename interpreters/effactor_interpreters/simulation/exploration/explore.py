@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
@@ -17,11 +17,16 @@ from effactor.traces._formats import for_notebooks
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
+    MAX_DELAY,
     Conditions,
+    TaskOrder,
     check_reduction,
     conditions_of,
     times,
 )
+from effactor_interpreters.simulation.choices.script import unnumbered
+from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.processes import (
     Work,
     check_budget,
@@ -40,10 +45,10 @@ from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
     check_seed,
-    check_time,
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
+from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
@@ -53,8 +58,14 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
-    from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.in_flight import Order
+    from effactor_interpreters.simulation.scenario.recording import TimerName
+
+_NAMED: Final = 3
+"""Timers that a verdict names."""
+
+_IN_ORDER: Final = 200
+"""Schedules that look for a failure again, in the order of asyncio."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +97,8 @@ class Failure:
         program: The program or scenario itself, for `html`.
         dead_letters: Unhandled messages, each with the number of the latest record before it.
         clients: Readable names of tasks and programs, by path.
+        needs_any_order: Whether ready tasks ran in an order that asyncio does not produce, and a
+            search with `order="asyncio"` did not find the failure.
     """
 
     error: BaseException
@@ -111,6 +124,7 @@ class Failure:
     program: Any = field(default=None, repr=False, compare=False)
     dead_letters: tuple[TraceRecord, ...] = ()
     clients: dict[str, str] = field(default_factory=dict[str, str])
+    needs_any_order: bool = False
 
     def explain(self, width: int | None = None) -> str:
         """Explain the failure in one screen: the error, its cause, and how to replay it.
@@ -200,8 +214,9 @@ class Verdict:
     Attributes:
         ok: Whether no run failed.
         runs: Number of schedules that ran. Redundant schedules may have stopped early.
-        exhausted: Whether all possible schedules were tried. This is never true if programs drew
-            random numbers, because each schedule tries only one value.
+        exhausted: Whether all schedules were tried that the conditions allow. This is never true if
+            something was left out, or if programs drew random numbers, because each schedule tries
+            only one value.
         failure: The first failure; None if there was none.
         bound: All schedules with up to this number of deviations from the default order were tried;
             None if the strategy does not count deviations.
@@ -214,13 +229,15 @@ class Verdict:
             is the number of ordering constraints that cause the bug, as PCT counts them. Empty if
             the strategy guarantees no probability.
         unknown: Number of runs in which a history check stopped at its limit, by name.
-        time: The mode of timers, see `explore`.
-        conditions: The network and the faults that were allowed.
+        conditions: What could vary, and the faults that were allowed.
         injected: Number of faults in all runs, by kind, including faults that the scenario caused.
             A kind with 0 was allowed but never happened, so it is not tested.
         shared: Objects that several actors share. With them, `dpor` may miss relevant orders.
         allowed: Number of allowed exceptions in all runs, by class and by the reason: `sim.allow`,
             a supervisor strategy, or a fault before the exception.
+        left_out: What was not tried because of a rule of thumb, in words.
+        out_of_reach: The timers that could not fire, in words, each with the `max_delay` in seconds
+            that reaches it; the smallest first. What happens after them is not tested.
     """
 
     ok: bool
@@ -235,11 +252,12 @@ class Verdict:
     seed: int = 0
     floors: dict[int, float] = field(default_factory=dict[int, float])
     unknown: dict[str, int] = field(default_factory=dict[str, int])
-    time: TimeMode = "bounded"
     conditions: Conditions = CALM
     injected: dict[str, int] = field(default_factory=dict[str, int])
     shared: tuple[str, ...] = ()
     allowed: dict[str, int] = field(default_factory=dict[str, int])
+    left_out: tuple[str, ...] = ()
+    out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
 
     def __bool__(self) -> bool:
         """Tell whether no run failed."""
@@ -258,7 +276,7 @@ class Verdict:
             text = f"{self.runs:,} schedule{'' if self.runs == 1 else 's'}"
         elif self.distinct != self.runs:
             text = f"{self.runs:,} runs of {text}"
-        conditions = self.conditions.in_words(self.time, self.injected)
+        conditions = self.conditions.in_words(self.injected)
         text += f" ({', '.join([f'strategy {self.strategy}', f'seed {self.seed}', *conditions])})"
         if self.strategy == "dpor" and self.distinct != self.runs:
             text += f", {self.runs - self.distinct:,} of them redundant"
@@ -268,6 +286,10 @@ class Verdict:
             text += ", all schedules tried if actors share no state: no failure"
         else:
             text += ", all schedules tried: no failure"
+        if self.out_of_reach:
+            text += f"; {reach_in_words(self.out_of_reach)}"
+        if self.left_out:
+            text += f"; not tried: {', '.join(self.left_out)}"
         if self.shared:
             text += f"; other orders may matter too, because {', '.join(self.shared)}"
         if self.injected:
@@ -297,7 +319,8 @@ def explore(
     seed: int = 0,
     strategy: str = "portfolio",
     faults: Faults | None = None,
-    time: TimeMode = "bounded",
+    order: TaskOrder = "any",
+    max_delay: float = MAX_DELAY,
     *,
     delivery: Order = "fifo",
     lossy: bool = False,
@@ -327,9 +350,13 @@ def explore(
             which proves the same if actors share no state. `"pct(2)"` and `"deviations(2)"` set the
             depth.
         faults: The faults to inject, such as `Faults(budget=1, crash=True)`.
-        time: Whether timers may fire before other pending events, such as a timeout before a late
-            reply. `"bounded"` allows one such timer in each run, `"async"` any number, `"latency"`
-            none.
+        order: The order of ready tasks. With `"any"`, any of them may go on next, as if each
+            `await` could take a little longer. With `"asyncio"`, ready tasks, callbacks and due
+            timers run in exactly asyncio's order; only sleeps, packets and actors' messages vary.
+        max_delay: Sleeps of asyncio, packets, messages and replies may be late, by at most this
+            many seconds in all in one run; `math.inf` for no limit. Other timers are never late,
+            nor is a sleep in the test function itself. So a timeout fires only if the work and
+            *max_delay* together reach it: raise it to test timeouts and leases.
         delivery: The order of messages. `"fifo"` keeps the order between one sender and one
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
         lossy: Whether any message may be lost, in addition to *faults*.
@@ -356,13 +383,19 @@ def explore(
         RuntimeError: If a process ends too early.
     """
     scenario = as_scenario("explore", scenario)
-    check_time("explore", time)
     check_seed("explore", seed)
     check_count("explore", "schedules", schedules)
     check_count("explore", "max_steps", max_steps)
     audited = check_share("explore", audit)
     conditions = conditions_of(
-        "explore", faults, delivery, lossy=lossy, duplicating=duplicating, jitter=jitter
+        "explore",
+        faults,
+        delivery,
+        lossy=lossy,
+        duplicating=duplicating,
+        jitter=jitter,
+        order=order,
+        max_delay=max_delay,
     )
     check_reduction("explore", strategy, conditions)
     plan = strategy_of("explore", strategy, seed, reduces=conditions.reduces)
@@ -375,7 +408,7 @@ def explore(
         )
     deadline = None if budget is None else perf_counter() + budget
 
-    trials = Trials(scenario, seed, time, max_steps, conditions, audited)
+    trials = Trials(scenario, seed, max_steps, conditions, audited)
     if jobs == 1:
         found = search(
             plan, trials.once, schedules, deadline=deadline, progress=progress, audit=trials.audited
@@ -388,15 +421,14 @@ def explore(
         number, draw, choices = found.failure
         failing = trials.repeated(choices, draw)
         if failing.error is None:
-            again = "none in the process that tells it"
             failing.error = trials.difference(failing, draw) or NonDeterminism(
-                f"the failure of schedule {number}", again
+                f"the failure of schedule {number}", "none in the process that tells it"
             )
             found.unstable = failing.error
     needed: tuple[int, ...] = ()
     passing: tuple[tuple[str, ...], str] = (), ""
     conflict = ""
-    reruns = 0
+    reruns, needs_any_order = 0, False
     if failing is not None and found.unstable is not None:
         failing.error = found.unstable
     elif failing is not None:
@@ -407,6 +439,11 @@ def explore(
         # Where faults were among the options, a repeated run numbers its choices otherwise.
         if not conditions.may_fail and found.has_passed(failing, first):
             failing.error, passing, conflict = contradiction(failing), ((), ""), ""
+        elif order == "any" and failing.recorded.has_reordered:
+            in_order = replace(trials, conditions=replace(conditions, order="asyncio"))
+            plan = strategy_of("explore", "portfolio", seed, reduces=False)
+            again = search(plan, in_order.once, _IN_ORDER, deadline=limit).failing
+            needs_any_order = again is None or not same_finding(again.error, failing.error)
     missed = next((name for name, count in found.hits.items() if not count), None)
     if failing is None and missed is not None:
         failing = trials.repeated({}, 0)
@@ -423,15 +460,16 @@ def explore(
             passing=passing[0],
             passing_token=passing[1],
             conflict=conflict,
-            conditions=tuple(conditions.in_words(time)),
+            conditions=tuple(conditions.in_words()),
             reruns=reruns,
+            needs_any_order=needs_any_order,
         )
     return Verdict(
         failure is None,
         found.runs,
-        found.exhausted and conditions.proves(strategy),
+        found.exhausted and conditions.proves(strategy) and not found.left_out,
         failure,
-        found.bound,
+        None if found.left_out else found.bound,
         len(found.seen),
         found.steps,
         found.hits,
@@ -440,12 +478,33 @@ def explore(
         # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
         {} if conditions.may_fail else found.floors,
         found.unknown,
-        time,
         conditions,
         dict.fromkeys(conditions.kinds, 0) | found.injected,
         found.shared,
         found.allowed,
+        tuple(found.left_out),
+        _out_of_reach(found.needed, max_delay),
     )
+
+
+def _out_of_reach(needed: dict[TimerName, int], max_delay: float) -> dict[str, float]:
+    """Name the timers that need a larger delay, each with that delay, rounded up to 1 ms."""
+    least: dict[str, int] = {}
+    for (what, source, lasts), delay in sorted(needed.items(), key=lambda each: each[1]):
+        place = f" in {short(unnumbered(source))}" if what == TIMEOUT else ""
+        length = "" if what.endswith(" s") else f" ({lasts / 1e9:g} s)"
+        least.setdefault(f"{unnumbered(what)}{place}{length}", delay)
+    beyond = {name: delay for name, delay in least.items() if delay / 1e9 > max_delay}
+    return {name: math.ceil(delay / 1e6) / 1e3 for name, delay in beyond.items()}
+
+
+def reach_in_words(out_of_reach: dict[str, float]) -> str:
+    """Name timers that are out of reach, and the delay that reaches the shortest."""
+    names = sorted(out_of_reach, key=out_of_reach.__getitem__)
+    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+    delay = f"max_delay={out_of_reach[names[0]]:.12g}"
+    which = "it" if len(names) == 1 else "the first"
+    return f"out of reach: {', '.join(names[:_NAMED])}{more}; {delay} reaches {which}"
 
 
 def _percent(probability: float) -> str:

@@ -20,7 +20,7 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
-from effactor_interpreters.simulation.exploration.search import Found, key_of, search
+from effactor_interpreters.simulation.exploration.search import Counted, Found, counted_of, search
 from effactor_interpreters.simulation.scenario.arguments import check_count, scenario_name
 from effactor_interpreters.simulation.strategies import strategy_of
 
@@ -31,10 +31,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.simulation.strategies.strategy import Strategy
-
-_Counted = tuple[
-    int, int | None, int, dict[str, int], tuple[str, ...], dict[str, int], dict[str, int]
-]
 
 _BETWEEN_LOOKS: Final = 0.1
 """Seconds between two reports of progress."""
@@ -64,8 +60,7 @@ class _Part:
     """What one process found.
 
     Attributes:
-        runs: Number, hash, steps, hits, undecided properties, faults and allowed errors of
-            each of its runs.
+        runs: What is counted of each of its runs, by number.
         failure: Number, draw and choices of its first failing run.
         drew: Whether programs drew at random.
         exhausted: Whether the strategy has no schedule left.
@@ -74,7 +69,7 @@ class _Part:
         broken: Why the process could not load the scenario; empty if it could.
     """
 
-    runs: list[_Counted] = field(default_factory=list[_Counted])
+    runs: dict[int, Counted] = field(default_factory=dict[int, Counted])
     failure: tuple[int, int, dict[int, int]] | None = None
     drew: bool = False
     exhausted: bool = False
@@ -193,11 +188,11 @@ def _unsendable(work: Work, jobs: int, why: str) -> TypeError:
 def _merged(parts: list[_Part]) -> Found:
     failures = [part.failure for part in parts if part.failure is not None]
     first = min(failures, default=None, key=lambda failure: failure[0])
-    by_number = {run[0]: run for part in parts for run in part.runs}
+    by_number = {number: run for part in parts for number, run in part.runs.items()}
     found = Found(failure=first, draw=0 if first is None else first[1])
     for number in sorted(by_number):
         if first is None or number <= first[0]:
-            found.add(*by_number[number][1:])
+            found.add(by_number[number])
     found.drew = any(part.drew for part in parts)
     found.exhausted = all(part.exhausted for part in parts) and not found.drew
     # A process that has gone beyond the failing schedule reports a bound that is too high.
@@ -251,8 +246,7 @@ def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part:
         nonlocal last
         last = number
         part.drew = part.drew or run.recorded.drew
-        counted = run.steps, run.hits, run.unknown, run.injected, run.allowed
-        part.runs.append((number, key_of(run), *counted))
+        part.runs[number] = counted_of(run)
         if number % jobs == mine:
             board[3 * mine + 1] += 1
             board[3 * mine + 2] += run.steps

@@ -19,7 +19,6 @@ from typing_extensions import TypeVar, override
 from effactor._quoting import quoted
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
-from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import (
     NAMES,
     Deviation,
@@ -361,9 +360,8 @@ def replay(
         repeat,
         scenario,
         seed=recording.seed,
-        time=recording.time,
         max_steps=max_steps,
-        conditions=Conditions(recording.delivery, jitter=recording.jitter),
+        conditions=recording.conditions,
     )
     with guarded():
         run = again(recording.script, "strict")

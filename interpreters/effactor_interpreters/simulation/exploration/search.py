@@ -6,17 +6,24 @@ import gc
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor_interpreters.simulation.sandbox.guard import guarded
+from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.strategies.dpor import Redundant
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Mapping
+    from collections.abc import Callable, Generator
 
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.simulation.strategies.strategy import Strategy
+
+_Counts: TypeAlias = dict[str, int]
+_Names: TypeAlias = tuple[str, ...]
+Counted: TypeAlias = tuple[
+    int | None, int, _Counts, _Names, _Counts, _Counts, _Names, list[tuple[TimerName, int]]
+]
 
 RUNS_BETWEEN_COLLECTIONS: Final = 20
 """With 100, runs take a sixth longer: the garbage does not fit into the processor's caches."""
@@ -33,6 +40,8 @@ class Found:
         unknown: How many runs left a property undecided, by its name.
         injected: How many faults happened, by their kind.
         allowed: Number of allowed errors that no sender received, by class.
+        left_out: What rules of thumb have kept from being chosen.
+        needed: The least `max_delay` with which each timer could fire, in nanoseconds.
         seen: A hash of each schedule.
         again: Whether the latest schedule had been run before.
         drew: Whether programs drew at random.
@@ -52,6 +61,8 @@ class Found:
     unknown: dict[str, int] = field(default_factory=dict[str, int])
     injected: dict[str, int] = field(default_factory=dict[str, int])
     allowed: dict[str, int] = field(default_factory=dict[str, int])
+    left_out: dict[str, None] = field(default_factory=dict[str, None])
+    needed: dict[TimerName, int] = field(default_factory=dict[TimerName, int])
     seen: set[int] = field(default_factory=set[int])
     again: bool = False
     drew: bool = False
@@ -64,16 +75,9 @@ class Found:
     draw: int = 0
     shared: tuple[str, ...] = ()
 
-    def add(
-        self,
-        key: int | None,
-        steps: int,
-        hits: Mapping[str, int],
-        unknown: Iterable[str],
-        injected: Mapping[str, int],
-        allowed: Mapping[str, int],
-    ) -> None:
+    def add(self, counted: Counted) -> None:
         """Count one run."""
+        key, steps, hits, unknown, injected, allowed, left_out, needed = counted
         self.runs += 1
         self.steps += steps
         self.again = key in self.seen
@@ -87,6 +91,10 @@ class Found:
             self.injected[kind] = self.injected.get(kind, 0) + count
         for name, count in allowed.items():
             self.allowed[name] = self.allowed.get(name, 0) + count
+        for rule in left_out:
+            self.left_out[rule] = None
+        for timer, delay in needed:
+            self.needed[timer] = min(delay, self.needed.get(timer, delay))
 
     def has_passed(self, run: Run[Any], failing: Run[Any]) -> bool:
         """Tell whether the schedule of a run that fails was among those that passed."""
@@ -127,7 +135,7 @@ def search(
             run = once(chooser, draw)
             plan.observe(run.recorded)
             found.drew = found.drew or run.recorded.drew
-            found.add(key_of(run), run.steps, run.hits, run.unknown, run.injected, run.allowed)
+            found.add(counted_of(run))
             if ran is not None:
                 ran(number, run)
             if progress is not None:
@@ -149,6 +157,13 @@ def search(
     found.floors = plan.floors
     found.shared = getattr(plan, "shared", ())
     return found
+
+
+def counted_of(run: Run[Any]) -> Counted:
+    """Return what a search counts of a run."""
+    made = run.recorded
+    counts = run.steps, run.hits, run.unknown, run.injected, run.allowed
+    return key_of(run), *counts, made.left_out, made.needed
 
 
 def key_of(run: Run[Any]) -> int | None:

@@ -24,7 +24,7 @@ from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import Following, Retracing
-from effactor_interpreters.simulation.choices.token import TimeMode, decode
+from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.events.events import Event, short
 from effactor_interpreters.simulation.exploration.search import without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
@@ -97,9 +97,8 @@ def watch(program: Any, token: str, paths: Iterable[str]) -> Watched:
             recording.script,
             "strict",
             seed=recording.seed,
-            time=recording.time,
             max_steps=MAX_STEPS,
-            conditions=Conditions(recording.delivery, jitter=recording.jitter),
+            conditions=recording.conditions,
             chooser=chooser,
         )
     chooser.look(len(run.trace))
@@ -292,16 +291,14 @@ class Trials:
     Attributes:
         scenario: The scenario.
         seed: Seed of the programs' own randomness; each schedule adds its draw.
-        time: When timers may fire.
         max_steps: Steps after which a run is a livelock.
-        conditions: The network, and what may go wrong.
+        conditions: What may vary, and what may go wrong.
         share: Share of the runs that are run a second time.
         horizon: The `moments` of the first run, once it has ended.
     """
 
     scenario: Program[Any, Any] | Callable[[Simulation], Any]
     seed: int
-    time: TimeMode
     max_steps: int
     conditions: Conditions = CALM
     share: float = 0.0
@@ -324,7 +321,6 @@ class Trials:
             scenario,
             chooser,
             seed=self.seed + draw,
-            time=self.time,
             max_steps=self.max_steps,
             conditions=self.conditions if script is None else self.conditions.without_choice(),
             script=script,
@@ -381,7 +377,6 @@ class Trials:
                 script,
                 mode,
                 seed=self.seed + draw,
-                time=self.time,
                 max_steps=self.max_steps,
                 conditions=self.conditions.without_choice(),
             )

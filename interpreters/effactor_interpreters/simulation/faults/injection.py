@@ -63,7 +63,7 @@ class FaultInjector:
         lossy: bool = False,
         duplicating: bool = False,
     ) -> None:
-        self.state: FaultState = FaultState(in_order=world.delivery != "unordered")
+        self.state: FaultState = FaultState(in_order=world.conditions.delivery != "unordered")
         self.taken: list[RecordedFault] = []
         self.over: bool = False
         self.misaligned: list[RecordedFault] = []

@@ -29,7 +29,7 @@ TOPICS: Final[Object] = ("topics",)
 SPINNING: Final[Object] = ("spinning",)
 """What all steps write during which somebody busy-waits, so that they keep their order."""
 QUIET: Final[Object] = ("quiet",)
-"""What timers wait for, but for one where `time="bounded"`: that nothing else is under way."""
+"""What timers wait for, but within `max_delay`: that nothing else is under way."""
 SHARED: Final = "shared"
 """Begins what is said of an object of two actors: its type, and their paths."""
 LOOK: Final[Object] = ("look",)

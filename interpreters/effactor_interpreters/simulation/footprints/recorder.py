@@ -8,6 +8,7 @@ strategy `dpor` uses this.
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.fibers.fiber import Fiber
@@ -274,7 +275,7 @@ class Footprints:
     def _step(self, event: Event, segment: int, enabled: tuple[Key, ...]) -> Step:
         target, cause = _target(event), self._causes.get(event.key, -1)
         footprint = _first(event, self._world.nanoseconds)
-        if self._world.time_mode != "async":
+        if self._world.conditions.max_delay < math.inf:
             (footprint.writes if type(event) is Firing else footprint.reads).add(QUIET)
         cell = self._world.cell_at(target)
         return Step(
@@ -299,7 +300,7 @@ class Footprints:
         if type(event) is not Firing:
             return (process(_target(event)),)
         # It waits for timers with earlier deadlines, until they fire or are cancelled.
-        beats = self._world.time_mode != "latency"
+        beats = self._world.conditions.max_delay > 0
         found: list[Object] = [
             ("event", key)
             for key, timer in self._timers.items()

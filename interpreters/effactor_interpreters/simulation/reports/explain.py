@@ -18,7 +18,7 @@ from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL
-from effactor_interpreters.simulation.events.events import Delivery, Event, Firing, Return, short
+from effactor_interpreters.simulation.events.events import Delivery, Event, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.diagram import (
     DRAWN,
@@ -39,24 +39,18 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.trials import Watched
 
 
-EARLY: Final = ": the timer fired before a message arrived"
-"""How the words for a timer end that fired before a message that was under way."""
-
-EARLIER: Final = ": the timer fired before other work finished"
-"""How they end if it was a sleep or a task."""
+_LATE: Final = " s late"
 
 
-def in_words(event: Event, default: Event) -> str:
-    """Say how one choice differed from the default order.
+def in_words(event: Event, default: Event, late: float = 0.0) -> str:
+    """Say how one choice differed from the default order, which was *late* seconds late for it.
 
     Returns:
         Text such as `inventory received Look('tea') from checkout#2 before
         Take('tea') from checkout#1`.
     """
-    if isinstance(event, Firing) and isinstance(default, Delivery | Return):
-        return f"{event.describe()} before {default.describe()}{EARLY}"
-    if isinstance(event, Firing) and event.is_early and not event.timer.is_sleep:
-        return f"{event.describe()} before {default.describe()}{EARLIER}"
+    if late:
+        return f"{in_words(event, default)}, which was {late:g}{_LATE}"
     same = event.target == default.target
     if same and isinstance(event, Delivery) and isinstance(default, Delivery):
         return f"{event.describe()} before {default.what} from {short(default.source)}"
@@ -305,10 +299,14 @@ def _counted(failure: Failure) -> str:
 
 
 def _hint(failure: Failure) -> list[str]:
-    if any(text.endswith((EARLIER, EARLY)) for text in failure.deviations):
-        when = "if your system always finishes this work before the timer"
-        return [f'    {when}, explore with time="latency"']
-    return []
+    hints: list[str] = []
+    if any(text.endswith(_LATE) for text in failure.deviations):
+        hints.append("if your system is never so late, explore with a smaller max_delay")
+    if failure.needs_any_order:
+        hints.append(
+            'asyncio does not produce this order of ready tasks; order="asyncio" keeps its own'
+        )
+    return [f"    {hint}" for hint in hints]
 
 
 def _marks(failure: Failure) -> dict[int, str]:

@@ -6,6 +6,7 @@ what they give to `call_soon` by whose code it is:
 * A task or handler that goes on, and a callback of the user or of a library: an event of the world,
   so that the order is a choice.
 * asyncio's callbacks by which one future settles another: at once, within this step (`ready`).
+  With `order="asyncio"` they are events too, and so are the callbacks of timers.
 * effactor's own callbacks: no event, but they wait for the tasks that became ready before them, as
   on a live loop (`_in_turn`).
 
@@ -235,6 +236,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
+        self._exact = world.conditions.order == "asyncio"
         self.ready: deque[Callback] = deque()
         self.future_type: type[asyncio.Future[Any]] = SimulatedFuture
         self._in_turn: list[tuple[int, Callback]] = []
@@ -381,7 +383,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
             while isinstance(function, partial):
                 function = function.func
             file = getattr(getattr(function, "__code__", None), "co_filename", "")
-            if file in _OF_ASYNCIO:
+            if file in _OF_ASYNCIO and not self._exact:
                 self.ready.append(handle)
             elif file.startswith(OWN_FOLDERS):
                 self._in_turn.append((world.number(), handle))
@@ -402,12 +404,26 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         *args: *Ts,
         context: Context | None = None,
     ) -> Any:
-        what, slack, jitter = TIMEOUT, 0, self._world.jitter
-        if callback is _END_OF_SLEEP and delay < math.inf:
-            what = f"sleep of {delay:g} s"
-            slack = max(SOON, round(delay * jitter * SECOND)) if jitter else 0
         handle = TimerCallback(self.time() + delay, callback, args, self, context)
-        return self._set(handle, what, slack)
+        if callback is not _END_OF_SLEEP:
+            return self._set(handle)
+        timer = self._set(handle, f"sleep of {delay:g} s").timer
+        if timer is not None:
+            timer.is_pause = timer.source == SCENARIO and self._test_sleeps()
+            timer.is_work = not timer.is_pause
+            jitter = self._world.conditions.jitter
+            if jitter and not (timer.is_pause and self._exact):
+                timer.latest += max(SOON, round(delay * jitter * SECOND)) - 1
+        return handle
+
+    def _test_sleeps(self) -> bool:
+        """Tell whether the test function itself has called `sleep`, asyncio's or a library's."""
+        frame = sys._getframe(2)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        while frame.f_code.co_name == "sleep" and frame.f_back is not None:
+            frame = frame.f_back
+        task = current_tasks.get(self)
+        outermost = getattr(task and task.get_coro(), "cr_frame", None)
+        return frame is outermost or frame.f_code.co_name.startswith("test")
 
     @override
     def call_at(
@@ -419,9 +435,10 @@ class SimulatedLoop(asyncio.BaseEventLoop):
     ) -> Any:
         return self._set(TimerCallback(when, callback, args, self, context))
 
-    def _set(self, handle: TimerCallback, what: str = TIMEOUT, slack: int = 0) -> TimerCallback:
+    def _set(self, handle: TimerCallback, what: str = TIMEOUT) -> TimerCallback:
         if handle.when() < math.inf:  # else it waits to be cancelled
-            handle.timer = self._world.call_at(handle.when(), handle.run, what, slack)
+            fire = partial(self._schedule, handle, ()) if self._exact else handle.run
+            handle.timer = self._world.call_at(handle.when(), fire, what)
         return handle
 
     def _timer_handle_cancelled(self, handle: TimerCallback) -> None:

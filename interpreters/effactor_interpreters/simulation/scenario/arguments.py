@@ -5,13 +5,13 @@ from __future__ import annotations
 import inspect
 from functools import partial, update_wrapper
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, get_args
+from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._names import name_of
 from effactor.programs._program import Program
-from effactor_interpreters.simulation.choices.token import SEED_BITS, TimeMode
+from effactor_interpreters.simulation.choices.token import SEED_BITS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -80,14 +80,6 @@ def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simu
             f"value, as in functools.partial({name}, {others[0]}=...)"
         )
     return _Called(scenario, needed)
-
-
-def check_time(where: str, time: object) -> None:
-    """Refuse a time mode that does not exist."""
-    if time not in get_args(TimeMode):
-        raise ValueError(
-            f'{where}: time must be "bounded", "async" or "latency", got {quoted(time)}'
-        )
 
 
 def check_count(where: str, argument: str, count: object) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor import programs as ops
 from effactor.programs._sending import (
@@ -27,6 +27,10 @@ if TYPE_CHECKING:
     from effactor.traces._record import Kind
     from effactor_interpreters.simulation.choices.script import Retracing, Script
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+TimerName: TypeAlias = tuple[str, str, int]
+"""What a timer is for, who set it, and for how many nanoseconds."""
 
 
 class RecordedChoices:
@@ -67,6 +71,22 @@ class RecordedChoices:
         """Whether programs, handlers or faults drew random numbers from the run's seed."""
         injector = self._world.injector
         return self._world.chance.was_drawn or (injector is not None and injector.drew)
+
+    @property
+    def left_out(self) -> tuple[str, ...]:
+        """What a rule of thumb has kept from being chosen, in words."""
+        return tuple(self._world.options.left_out)
+
+    @property
+    def has_reordered(self) -> bool:
+        """Whether something overtook a ready task or callback."""
+        return self._world.options.has_reordered
+
+    @property
+    def needed(self) -> list[tuple[TimerName, int]]:
+        """For each timer, the nanoseconds of `max_delay` with which it could fire."""
+        needed = self._world.options.reach.needed
+        return [((timer.what, timer.source, timer.lasts), needed[timer]) for timer in needed]
 
     @property
     def script(self) -> Script:

@@ -14,13 +14,13 @@ from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
-    CALM,
     JITTER,
     Conditions,
+    TaskOrder,
     conditions_of,
 )
 from effactor_interpreters.simulation.choices.script import Retracing, Tape, UniformRandom
-from effactor_interpreters.simulation.choices.token import Recording, TimeMode
+from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Delivery, Firing, Return
 from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.footprints.tracked import track
@@ -30,7 +30,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
     check_seed,
-    check_time,
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.recording import RecordedChoices
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
+    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.events.in_flight import Order
 
 A = TypeVar("A")
@@ -99,10 +99,8 @@ class Run(Generic[A]):
         recording = Recording(
             self._scenario,
             world.seed,
-            world.time_mode,
+            world.conditions,
             self.recorded.script,
-            world.delivery,
-            world.jitter,
             self.recorded.program,
             failed=self.error is not None,
         )
@@ -194,7 +192,17 @@ class Run(Generic[A]):
         """The choices that were not the default, and the faults, in words."""
         from effactor_interpreters.simulation.reports.explain import in_words
 
-        said = [(step, in_words(*events)) for step, *events in self._world.options.deviations]
+        options = self._world.options
+        said: list[tuple[int, str]] = []
+        told: set[Key] = set()
+        for step, event, default in options.deviations:
+            delays = isinstance(event, Firing) and event.delay > 0
+            if event.key in told or (delays and default.key in told):
+                continue  # it only says for how long that one was late
+            late = options.late.get(default.key, 0) if delays else 0
+            if late:
+                told.add(default.key)
+            said.append((step, in_words(event, default, late / 1e9)))
         said += [(step, fault.describe()) for step, fault in self._world.faults_in_words]
         return tuple(text for _, text in sorted(said, key=lambda each: each[0]))
 
@@ -217,9 +225,8 @@ def run_once(
     chooser: Chooser,
     *,
     seed: int,
-    time: TimeMode,
     max_steps: int,
-    conditions: Conditions = CALM,
+    conditions: Conditions,
     script: Script | None = None,
     mode: Mode = "strict",
     horizon: int = 0,
@@ -231,13 +238,11 @@ def run_once(
         horizon: See `Options`.
     """
     refuels = max(1, max_steps // _STEPS_PER_REFUEL)
-    world = SimulatedWorld(
-        Tape(chooser), seed, time, refuels, conditions.delivery, conditions.jitter
-    )
+    world = SimulatedWorld(Tape(chooser), seed, conditions, refuels)
     world.options.horizon = horizon
     repeated = () if script is None else script.faults
-    if conditions is not CALM or repeated:
-        world.expect_faults(conditions, repeated, mode)
+    if not conditions.is_calm or repeated:
+        world.expect_faults(repeated, mode)
     # In a copy, so that what a run does to context variables ends with it.
     return copy_context().run(_run_in, world, scenario, max_steps)
 
@@ -267,7 +272,7 @@ def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
 
 def sampled(chooser: Chooser, conditions: Conditions, seed: str) -> Chooser:
     """Draw faults as well, for a chooser that draws the schedule."""
-    kinds = () if conditions is CALM else conditions.chosen
+    kinds = () if conditions.is_calm else conditions.chosen
     return Swarm(chooser, f"{seed}:faults", kinds) if kinds else chooser
 
 
@@ -277,9 +282,8 @@ def repeat(
     mode: Mode,
     *,
     seed: int,
-    time: TimeMode,
     max_steps: int,
-    conditions: Conditions = CALM,
+    conditions: Conditions,
     chooser: Retracing | None = None,
 ) -> Run[Any]:
     """Run a scenario as a script says, within `guarded()`.
@@ -292,7 +296,6 @@ def repeat(
         scenario,
         chooser,
         seed=seed,
-        time=time,
         max_steps=max_steps,
         conditions=conditions,
         script=script,
@@ -309,7 +312,8 @@ def simulate(
     scenario: Program[A, Any],
     seed: int = 0,
     *,
-    time: TimeMode = "latency",
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -322,7 +326,8 @@ def simulate(
     scenario: Callable[[Simulation], Coroutine[Any, Any, A]],
     seed: int = 0,
     *,
-    time: TimeMode = "latency",
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -335,7 +340,8 @@ def simulate(
     scenario: Callable[[], Coroutine[Any, Any, A]],
     seed: int = 0,
     *,
-    time: TimeMode = "latency",
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -348,7 +354,8 @@ def simulate(
     scenario: Callable[[Simulation], A],
     seed: int = 0,
     *,
-    time: TimeMode = "latency",
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -360,7 +367,8 @@ def simulate(
     scenario: Program[Any, Any] | Scenario,
     seed: int = 0,
     *,
-    time: TimeMode = "latency",
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -376,8 +384,9 @@ def simulate(
         scenario: A program, or a function with `def` or `async def`. If the function has the
             argument `sim`, this is the `Simulation`.
         seed: An integer from 0 to 2**1024. The same seed gives the same run.
-        time: Whether timers may fire before other pending events: `"latency"` never, `"async"`
-            always, `"bounded"` one timer in the run.
+        order: The order of ready tasks and callbacks: `"any"`, or exactly that of `"asyncio"`.
+        max_delay: By how many seconds in all sleeps, packets, messages and replies may be late,
+            see `explore`.
         max_steps: Number of steps after which the run counts as a livelock.
         faults: The faults to inject.
         delivery: The order of messages. `"fifo"` keeps the order between one sender and one
@@ -391,18 +400,22 @@ def simulate(
         The run. `Run.error` is the exception of the scenario; it is not raised here.
 
     Raises:
-        ValueError: If *seed* is negative, *max_steps* is below 1, or *time* or *delivery* is
+        ValueError: If *seed* is negative, *max_steps* is below 1, or *order* or *delivery* is
             unknown.
     """
     scenario = as_scenario("simulate", scenario)
-    check_time("simulate", time)
     check_seed("simulate", seed)
     check_count("simulate", "max_steps", max_steps)
     conditions = conditions_of(
-        "simulate", faults, delivery, lossy=lossy, duplicating=duplicating, jitter=jitter
+        "simulate",
+        faults,
+        delivery,
+        lossy=lossy,
+        duplicating=duplicating,
+        jitter=jitter,
+        order=order,
+        max_delay=max_delay,
     )
     with guarded():
         chooser = sampled(UniformRandom(f"{seed}:schedule"), conditions, str(seed))
-        return run_once(
-            scenario, chooser, seed=seed, time=time, max_steps=max_steps, conditions=conditions
-        )
+        return run_once(scenario, chooser, seed=seed, max_steps=max_steps, conditions=conditions)

@@ -9,6 +9,7 @@ test could pass although the program is wrong.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Mapping
 from datetime import date, time, timedelta
@@ -175,13 +176,13 @@ class Unheard:
     def excuses(self, error: BaseException) -> bool:
         """Tell whether an error that ends the run says only that a timeout came early.
 
-        Tests guard themselves with `wait_for` and `timeout`. In bounded time one timeout may beat
+        Tests guard themselves with `wait_for` and `timeout`. A delay lets a short timeout beat
         what it limits, so each of these would fail.
         """
         inner: Any = error
         while len(getattr(inner, "exceptions", ())) == 1:  # of a task group
             inner = inner.exceptions[0]
-        early = self.is_timeout_early and self._world.time_mode == "bounded"
+        early = self.is_timeout_early and self._world.conditions.max_delay < math.inf
         if early and type(inner) is TimeoutError:
             self.allowed["TimeoutError (came early)"] = 1
             return True

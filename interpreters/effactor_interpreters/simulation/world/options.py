@@ -1,5 +1,14 @@
 """What may happen next in the simulated world, which of it does, and when it has settled.
 
+Time passes for free only while nothing is due. A timer that fires although a message, a packet or a
+sleep is due makes these late, and the time that passes is taken from `max_delay`. A sleep that was
+overtaken like that comes last from then on, so that one deviation is enough for a slow call.
+
+With `order="asyncio"` the loop has asyncio's turns: it runs what was ready when the turn began, then
+looks for packets, then for timers that are due, and their callbacks join the end of the queue. So
+these events are offered between two turns alone, and the next turn waits for those that cannot be
+late.
+
 Heartbeats, polling and endless retries keep a run going without any progress. So `Rounds` counts
 time in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
 2000): a round is over when each timer that was set at its beginning has fired or been
@@ -15,14 +24,16 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.events.events import Arrival, Event, Firing
-from effactor_interpreters.simulation.events.timers import SOON, VirtualTimer
-from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.events.timers import SOON, Reach, VirtualTimer
+from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.guard import waits_at
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -78,7 +89,10 @@ class Options:
     Attributes:
         deviations: For each choice that was not the default: number of the record,
             event, default event.
-        has_beaten: Whether a timer has fired while something else was under way.
+        delayed: How many nanoseconds of `max_delay` are used up.
+        late: By how many nanoseconds events were late.
+        has_reordered: Whether something overtook a ready task or callback, as nothing does live.
+        reach: Which `max_delay` the timers need.
         left_out: The rules of thumb by which orders or outcomes were not offered, in words.
         cancellable: The tasks of `cancel_anywhere`, by the event that cancels each.
         moments: How often such an event was offered.
@@ -88,7 +102,10 @@ class Options:
 
     def __init__(self, world: SimulatedWorld) -> None:
         self.deviations: list[tuple[int, Event, Event]] = []
-        self.has_beaten: bool = False
+        self.delayed: int = 0
+        self.late: dict[Key, int] = {}
+        self.has_reordered: bool = False
+        self.reach: Reach = Reach(world.timers)
         self.left_out: dict[str, None] = {}
         self.until: int = sys.maxsize
         self.cancellable: dict[Event, Any] = {}
@@ -96,6 +113,10 @@ class Options:
         self.horizon: int = 0
         self._world = world
         self._deviated_after: list[int] = []  # steps
+        self._exact = world.conditions.order == "asyncio"
+        self._max_delay = round(min(world.conditions.max_delay * SECOND, sys.float_info.max))
+        self._turn_ends = 0  # with the event of this number
+        self._has_polled = False  # whether the next turn has looked for packets already
 
     @property
     def script(self) -> Script:
@@ -114,41 +135,84 @@ class Options:
         world = self._world
         faults = None if world.injector is None else world.injector.state
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
-        if world.wake_ups.ready:
-            ready = world.wake_ups.among(ready)
-        if world.arrivals:
-            ready += world.arrivals
-            ready += [way for arrival in world.arrivals for way in arrival.ways[1:]]
+        wake_ups = world.wake_ups
+        if wake_ups.ready:
+            ready = wake_ups.among(ready, world.paused)
         late: list[Event] = []
         if faults is not None:
             ready, late = faults.sift(ready)
             timers = timers and not (world.rounds.is_fair and (ready or late))
-        if timers and world.timers.heap and (not ready or self._may_beat):
-            beats = self._may_beat
-            if faults is not None and faults.paused:
-                due = world.timers.due_except(faults.stops, beats=beats)
-            else:
-                due = world.timers.due(beats=beats)
-            ready += self._firings(due, early=bool(ready or late))
-        return ready + late
+        if not (self._exact or world.arrivals):  # the usual case
+            if timers and world.timers.heap:
+                ready += self._firings(busy=bool(ready), early=bool(ready or late))
+            return ready + late
+        first = next((event for event in ready if type(event) is WakeUp), None)
+        between_turns = first is None or first.order[1] > self._turn_ends
+        if self._exact and not between_turns:
+            return ready + late
+        return self._with_the_outside(ready, late, timers=timers, between_turns=between_turns)
 
-    @property
-    def _may_beat(self) -> bool:
-        """Whether a timer may fire although something else is under way."""
-        if self._world.time_mode == "bounded":
-            return not self.has_beaten
-        return self._world.time_mode == "async" and not self._world.rounds.is_fair
+    def _with_the_outside(
+        self, ready: list[Event], late: list[Event], *, timers: bool, between_turns: bool
+    ) -> list[Event]:
+        """Add packets, threads and timers, where a live loop would notice them."""
+        world, now = self._world, self._world.nanoseconds
+        has_polled = self._has_polled and bool(ready)
+        arrivals = [each for each in world.arrivals if not (has_polled and each.is_prompt)]
+        first: list[Event] = [each for each in arrivals if each.is_prompt and between_turns]
+        last: list[Event] = [each for each in arrivals if each not in first]
+        if self._max_delay:
+            late += [way for arrival in arrivals for way in arrival.ways[1:]]
+        elif first and self._exact:
+            return first + last
+        if timers and world.timers.heap:
+            busy = bool(ready or world.arrivals)
+            for firing in self._firings(busy=busy, early=busy or bool(late)):
+                is_due = self._exact and firing.timer.when <= now and not self._comes_last(firing)
+                (first if is_due else last).append(firing)
+            if self._exact and any(
+                type(each) is Firing and not each.timer.is_work for each in first
+            ):
+                ready = [event for event in ready if type(event) is not WakeUp]
+        return first + ready + last + late
 
-    def _firings(self, due: list[VirtualTimer], *, early: bool) -> list[Firing]:
-        """List the timers that may fire: none long before a task or handler that is ready."""
-        until = self.until
-        if early and self._world.wake_ups.ready:
-            until = min(until, self._world.nanoseconds + SOON)
-        due = [timer for timer in due if timer.when <= until]
-        return [
-            Firing(timer, is_early=early or (timer.when > due[0].when and not timer.is_sleep))
-            for timer in due
-        ]
+    def _firings(self, *, busy: bool, early: bool) -> list[Firing]:
+        """List the timers that may fire: none long before a task or handler that is ready.
+
+        Args:
+            busy: Whether something other than a timer is due now.
+            early: The same, or something is due that a fault has made slow.
+        """
+        world, now = self._world, self._world.nanoseconds
+        beats = self._max_delay > 0
+        if beats and world.rounds.is_fair:
+            beats = False
+            self.left_out["delays after the test function has ended"] = None
+        if busy and not (beats or self._exact):
+            return []
+        if world.paused:
+            due = world.timers.due_except(world.injector_made.state.stops, beats=beats)
+        else:
+            due = world.timers.due(beats=beats)
+        if not due:
+            return []
+        until, left = self.until, self._max_delay - self.delayed if beats else 0
+        if early and world.wake_ups.ready:
+            until = min(until, max(now, world.wake_ups.ready[0].since + SOON))
+        start = now if busy else max(now, due[0].when)
+        jitter = min(timer.latest for timer in due) if len(due) > 1 else due[0].latest
+        found: list[Firing] = []
+        for timer in due:
+            on_time = not busy and timer.when <= (jitter if timer.is_work else due[0].when)
+            delay = 0 if on_time else max(0, timer.when - start)
+            waits = timer.is_pause and busy and (delay or not self._exact)
+            if timer.when > until or delay > left or waits:
+                break
+            found.append(Firing(timer, is_early=early or not on_time, delay=delay))
+        return sorted(found, key=self._comes_last) if self.late else found
+
+    def _comes_last(self, firing: Firing) -> bool:
+        return firing.timer.late_until > self._world.steps
 
     def cancellations(self) -> list[Event]:
         """List the events of `cancel_anywhere` whose task has not ended."""
@@ -187,8 +251,37 @@ class Options:
                 return event
             for passed_over in options[:index]:
                 if type(passed_over) is WakeUp:
-                    passed_over.is_late = True
+                    passed_over.is_late = not self._exact
+                elif type(passed_over) is Arrival and type(event) is not Arrival:
+                    passed_over.is_prompt = False
+        if type(event) is WakeUp:
+            self.has_reordered |= event is not world.wake_ups.ready[0]
+            if event.order[1] > self._turn_ends:
+                self._turn_ends, self._has_polled = world.events, False
+        elif type(event) is Firing:
+            self._fires(event, options)
+        elif world.timers.recent:
+            self.reach.note(world.nanoseconds - self.delayed)
         return event
+
+    def _fires(self, firing: Firing, options: list[Event]) -> None:
+        """Note what a timer that fires has made late."""
+        world, timer = self._world, firing.timer
+        self.has_reordered |= bool(world.wake_ups.ready)
+        self._has_polled = self._exact
+        self.delayed += firing.delay
+        if timer.is_work:
+            self.reach.note(max(timer.when, world.nanoseconds) - self.delayed)
+        else:
+            self.reach.needed[timer] = 0
+        for other in options if firing.delay else ():
+            due = world.nanoseconds
+            if type(other) is Firing:
+                due = max(due, other.timer.when)
+                if due < timer.when:
+                    other.timer.late_until = other.timer.late_until or world.steps + LATE
+            if due < timer.when:
+                self.late[other.key] = self.late.get(other.key, 0) + timer.when - due
 
 
 STEADY: Final = 5

@@ -63,7 +63,7 @@ from effactor_interpreters.simulation.events.events import (
     Taking,
     Unstashed,
 )
-from effactor_interpreters.simulation.events.in_flight import InFlight, Order
+from effactor_interpreters.simulation.events.in_flight import InFlight
 from effactor_interpreters.simulation.events.timers import TIMEOUT, Timers, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp, WakeUps, place_of
 from effactor_interpreters.simulation.faults.actions import capacity_of
@@ -99,7 +99,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
-    from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Key, Notice
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
@@ -114,9 +113,7 @@ class SimulatedWorld:
         tape: Decides.
         footprints: What each step touches; None if not needed.
         seed: Seed of the program's randomness.
-        time_mode: `async` lets a timer fire while something else is under way, `latency`
-            only when nothing is, and `bounded` once.
-        jitter: By what part of its time a sleep of asyncio may take longer than another.
+        conditions: What may vary, and what may go wrong.
         is_out_of_fuel: Whether the program that is put into the run queue next has run for so long
             that tasks that are ready come first.
         nanoseconds: Virtual time since the run began.
@@ -125,7 +122,6 @@ class SimulatedWorld:
         options: What may happen next, and what was chosen.
         faults_in_words: The faults that were not planned, each with the number of its record.
         answers: What is returned or called in place of functions of `free_call`, by function.
-        delivery: In which order messages arrive.
         injector: Decides about faults; None while there are none.
         escaped: The first attempt to leave the simulation, or to block it for ever.
         broken: A violation or deadlock that fails the run, even if a handler has swallowed it.
@@ -157,23 +153,18 @@ class SimulatedWorld:
         self,
         tape: Tape,
         seed: int,
-        time_mode: TimeMode,
+        conditions: Conditions,
         max_refuels: int = 1000,
-        delivery: Order = "fifo",
-        jitter: float = 0.0,
     ) -> None:
         self.tape = tape
         self.footprints: Footprints | None = tape.footprints
         self.seed = seed
-        self.time_mode: TimeMode = time_mode
+        self.conditions: Conditions = conditions
         self.nanoseconds: int = 0
         self.steps: int = 0
         self.records: list[tuple[Kind, str, str, Any, int]] = []
-        self.options: Options = Options(self)
         self.faults_in_words: list[tuple[int, FaultEvent]] = []
         self.answers: dict[Any, Any] = {}
-        self.delivery: Order = delivery
-        self.jitter: float = jitter
         self.is_out_of_fuel: bool = False
         self.injector: FaultInjector | None = None
         self._fault_timers = 0
@@ -194,10 +185,12 @@ class SimulatedWorld:
         self._loop = SimulatedLoop(self)  # type: ignore[abstract]
         self.chance: Randomness = Randomness(seed, self.footprints)
         self.clocks: Clocks = Clocks(self)
-        self.timers: Timers = Timers()
-        self.under_way: InFlight = InFlight(delivery)
+        exact = conditions.order == "asyncio"
+        self.timers: Timers = Timers(exact=exact)
+        self.options: Options = Options(self)
+        self.under_way: InFlight = InFlight(conditions.delivery)
         self.arrivals: list[Arrival] = []
-        self.wake_ups: WakeUps = WakeUps()
+        self.wake_ups: WakeUps = WakeUps(exact=exact)
         self.origin: int = 0
         self.crashes: Crashes = Crashes(self)
         self._seq = 0
@@ -209,10 +202,9 @@ class SimulatedWorld:
         self._affected = SCENARIO  # to whom an event is happening
         self.rounds: Rounds = Rounds(self)
 
-    def expect_faults(
-        self, conditions: Conditions, repeated: Sequence[RecordedFault], mode: Mode
-    ) -> None:
+    def expect_faults(self, repeated: Sequence[RecordedFault], mode: Mode) -> None:
         """Learn, before the run, what is to go wrong and what may."""
+        conditions = self.conditions
         if conditions.may_fail or conditions.faults is not None or repeated:
             self.injector = FaultInjector(
                 self,
@@ -289,15 +281,11 @@ class SimulatedWorld:
         """Set a timer *seconds* from now."""
         return self._set_timer(self.clocks.passed() + round(seconds * SECOND), callback, what)
 
-    def call_at(
-        self, when: float, callback: Callable[[], object], what: str, slack: int = 0
-    ) -> VirtualTimer:
+    def call_at(self, when: float, callback: Callable[[], object], what: str) -> VirtualTimer:
         """Set a timer at *when*, in seconds of the clock of the current actor."""
-        return self._set_timer(round(when * SECOND), callback, what, slack)
+        return self._set_timer(round(when * SECOND), callback, what)
 
-    def _set_timer(
-        self, when: int, callback: Callable[[], object], what: str, slack: int = 0
-    ) -> VirtualTimer:
+    def _set_timer(self, when: int, callback: Callable[[], object], what: str) -> VirtualTimer:
         self._seq += 1
         if self.footprints is not None:
             self.footprints.read(CLOCK)
@@ -308,7 +296,8 @@ class SimulatedWorld:
             clock = self.injector.clock_of(source)
             when = when if clock is None else clock.when(when)
         when, key = max(when, self.nanoseconds), self._key(source)
-        timer = VirtualTimer(when, self._seq, key, self.origin, what, source, callback, slack)
+        lasts = when - self.nanoseconds
+        timer = VirtualTimer(when, self._seq, key, self.origin, what, source, callback, lasts)
         if not self._ended:
             self.timers.add(timer)
         return timer
@@ -342,7 +331,8 @@ class SimulatedWorld:
             waker = task.ref.path if isinstance(task, Cell) else self._loop.path_of(task)
         step, seq = self.origin, self._seq
         self.wake_ups.add(
-            WakeUp(step, seq, key, path, owner, callback, place, waker=waker, begins=bool(maker))
+            WakeUp(step, seq, key, path, owner, callback, place, waker=waker, begins=bool(maker)),
+            self.nanoseconds,
         )
 
     def calls_back_later(
@@ -359,7 +349,8 @@ class SimulatedWorld:
             source = f"{owner}/{name}"
             self.clients.names[source] = self.clients.names.get(owner, owner)
         self.wake_ups.add(
-            WakeUp(self.origin, self._seq, key, source, owner, callback, place, is_callback=True)
+            WakeUp(self.origin, self._seq, key, source, owner, callback, place, is_callback=True),
+            self.nanoseconds,
         )
 
     def expect(
@@ -759,9 +750,8 @@ class SimulatedWorld:
                 self.crashes.handles(event)
         elif type(event) is Firing:
             at = max(at, event.timer.when)
-            self.options.has_beaten |= event.is_early
             if event.subject == TIMEOUT:
-                self.unheard.is_timeout_early = event.is_early
+                self.unheard.is_timeout_early = event.is_early or self.options.delayed > 0
             self.rounds.fires(event.timer, early=event.is_early)
         elif type(event) is WakeUp:
             self.wake_ups.ready.remove(event)
