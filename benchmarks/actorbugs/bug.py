@@ -40,7 +40,7 @@ class Bug:
             fault among them.
         scenario: The program. It passes in the default order, and without its faults in any.
         fixed: The twin, which passes in every order, and survives the faults.
-        time: When timers fire. With `latency` a timeout means that something has failed.
+        max_delay: See `explore`. With 0 a timeout means that something has failed.
     """
 
     name: str
@@ -51,12 +51,12 @@ class Bug:
     depth: int
     scenario: Scenario
     fixed: Scenario
-    time: Literal["async", "latency"] = "async"
+    max_delay: float = 1.0
 
     @property
     def conditions(self) -> dict[str, Any]:
         """Under which conditions it shows, as `explore` and `simulate` take them."""
-        return {"faults": self.faults, "time": self.time}
+        return {"faults": self.faults, "max_delay": self.max_delay}
 
     @property
     def kinds(self) -> tuple[str, ...]:

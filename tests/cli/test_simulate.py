@@ -284,7 +284,7 @@ def test_a_scenario_that_ends_the_process_fails(shell: Shell, scenario: str, sai
 
 def test_time_decides_when_timers_may_fire(shell: Shell) -> None:
     assert shell.effactor("simulate", "race:timers").status == 1
-    assert shell.effactor("simulate", "race:timers", "--time", "latency").status == 0
+    assert shell.effactor("simulate", "race:timers", "--max-delay", "0").status == 0
 
 
 def test_progress_goes_to_a_terminal_and_only_there(

@@ -115,7 +115,7 @@ def files(shell: Shell) -> None:
         ("simulate stall:scenario --schedules few", "effactor simulate: invalid value for '--sch"),
         ("simulate stall:scenario --seed -1", "effactor simulate: invalid value for '--seed': -1 "),
         ("simulate stall:scenario --strategy luck", "effactor simulate: invalid value for '--str"),
-        ("simulate stall:scenario --time now", "effactor simulate: invalid value for '--time': "),
+        ("simulate stall:scenario --order now", "effactor simulate: invalid value for '--order': "),
         # tokens
         ("replay stall:scenario", "effactor replay: missing argument 'TOKEN' (see effactor repla"),
         ("replay stall:scenario tea", "effactor: bad token 'tea': a token starts with 'ef4:'"),

@@ -77,7 +77,8 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
 
     text = str(explore(by_hand))
     assert text == (
-        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s), all schedules tried: no failure; "
+        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s), all schedules tried: "
+        "no failure; "
         "faults: crash once"
     )
 

@@ -65,7 +65,7 @@ def test_the_twin_passes(bug: Bug) -> None:
 
 @each_of(bug for bug in BUGS if bug.faults)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
-    verdict = explore(bug.scenario, scaled(60), time=bug.time)
+    verdict = explore(bug.scenario, scaled(60), max_delay=bug.max_delay)
     assert verdict.ok, str(verdict)
 
 
@@ -73,7 +73,7 @@ def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
     for seed in range(scaled(1)):
-        run = simulate(bug.fixed, seed, time=bug.time)
+        run = simulate(bug.fixed, seed, max_delay=bug.max_delay)
         failed = [record.subject for record in run.trace.records if record.kind == "failure"]
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []
 

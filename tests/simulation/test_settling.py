@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -17,7 +18,7 @@ from effactor.interpreters import Faults, explore, simulate
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
-MODES: tuple[Literal["async", "latency"], ...] = ("async", "latency")
+DELAYS = (math.inf, 0)
 
 
 @dataclass(frozen=True)
@@ -100,14 +101,14 @@ def a_register(sim: Simulation, heart: ActorRef[Any]) -> None:
         sim.run(history.free_ask(heart, Work(), operation=models.Read(), client="reader"))
 
 
-@pytest.mark.parametrize("time", MODES)
+@pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("demand", [a_goal, something_that_was, no_leaks, a_register])
-def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, time: Any) -> None:
+def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:
         demand(sim, sim.spawn(Heart, "heart"))
 
     for strategy in ("random", "pct", "pos"):
-        verdict = explore(scenario, 20, time=time, strategy=strategy)
+        verdict = explore(scenario, 20, max_delay=max_delay, strategy=strategy)
         assert verdict.ok, verdict
 
 
@@ -117,8 +118,8 @@ def test_what_many_heartbeats_bring_is_waited_for(heart: type[Heart]) -> None:
         ref = sim.spawn(heart, "heart")
         sim.goal(lambda: sim.actor(ref).beats >= 60)
 
-    for time in MODES:
-        assert explore(scenario, 5, time=time, strategy="random").ok
+    for max_delay in DELAYS:
+        assert explore(scenario, 5, max_delay=max_delay, strategy="random").ok
 
 
 def test_a_core_that_has_healed_may_need_its_heartbeats_for_its_progress() -> None:
@@ -136,14 +137,14 @@ def test_a_core_that_has_healed_may_need_its_heartbeats_for_its_progress() -> No
 # ------------------------------------------------------------ what does not, does not
 
 
-@pytest.mark.parametrize("time", MODES)
+@pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("heart", HEARTS)
-def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], time: Any) -> None:
+def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:
         sim.spawn(heart, "heart")
         sim.goal(lambda: False, name="never")
 
-    error = simulate(scenario, time=time).error
+    error = simulate(scenario, max_delay=max_delay).error
     assert isinstance(error, Violation), error
     assert (error.kind, error.name) == ("goal", "never")
 
@@ -157,14 +158,14 @@ class Restless(Heart):
         return 0
 
 
-@pytest.mark.parametrize("time", MODES)
-def test_steps_without_an_end_at_one_moment_stay_a_livelock(time: Any) -> None:
+@pytest.mark.parametrize("max_delay", DELAYS)
+def test_steps_without_an_end_at_one_moment_stay_a_livelock(max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Restless, "restless")
         sim.goal(lambda: True)
         sim.run(free_tell(ref, Work()))
 
-    assert isinstance(simulate(scenario, time=time).error, Livelock)
+    assert isinstance(simulate(scenario, max_delay=max_delay).error, Livelock)
 
 
 class Stuck(Actor[Work]):
@@ -233,8 +234,8 @@ def test_other_timers_are_waited_for_beside_a_heartbeat(after: float) -> None:
         sim.settle()
         assert said
 
-    for time in MODES:
-        assert simulate(scenario, time=time).error is None
+    for max_delay in DELAYS:
+        assert simulate(scenario, max_delay=max_delay).error is None
 
 
 def test_a_handler_that_takes_long_is_waited_for() -> None:

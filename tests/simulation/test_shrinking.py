@@ -145,7 +145,7 @@ def test_shrinking_ends_with_its_time() -> None:
         failure = None if scenario is None else explore(scenario, seed=seed, budget=60).failure
         if failure is not None and scenario is not None and failure.deviations:
             failing = replay(scenario, failure.token)
-            trials_of = trials.Trials(scenario, seed, "async", 10_000)
+            trials_of = trials.Trials(scenario, seed, 10_000)
             _, reruns, _, passing, _ = trials_of.shrunk(failing, 0, deadline=perf_counter())
             assert (reruns, passing) == (0, ((), ""))
             return

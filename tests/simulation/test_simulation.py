@@ -311,14 +311,16 @@ def timeout_race(sim: Simulation) -> str:
     return type(outcome).__name__
 
 
-def test_in_async_time_a_timeout_may_beat_a_message_and_in_latency_time_not() -> None:
-    def outcomes(mode: Any) -> set[str]:
+def test_a_timeout_may_beat_a_message_only_with_a_delay() -> None:
+    def outcomes(delay: float) -> set[str]:
         found: set[str] = set()
-        explore(lambda sim: found.add(timeout_race(sim)), 50, strategy="exhaustive", time=mode)
+        explore(
+            lambda sim: found.add(timeout_race(sim)), 50, strategy="exhaustive", max_delay=delay
+        )
         return found
 
-    assert outcomes("async") == {"Success", "Failure"}
-    assert outcomes("latency") == {"Success"}
+    assert outcomes(math.inf) == {"Success", "Failure"}
+    assert outcomes(0) == {"Success"}
 
 
 @pytest.mark.parametrize("seconds", [(1, 1, 2), (1, 2, 1), (2, 1, 1)])
@@ -765,8 +767,6 @@ def test_wrong_arguments_are_refused_with_advice() -> None:
         explore(oversells, strategy="magic")
     with pytest.raises(ValueError, match=r"seed must be an integer from 0 to 2\*\*1024, got -1"):
         simulate(oversells, seed=-1)
-    with pytest.raises(ValueError, match='time must be "bounded", "async" or "latency"'):
-        simulate(oversells, time="real")  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
 
 @pytest.mark.parametrize(
@@ -796,10 +796,11 @@ def test_a_token_that_no_longer_fits_is_non_determinism() -> None:
         two_tells(sim)
 
     changed.__name__ = "oversells"
+    from effactor_interpreters.simulation.choices.conditions import CALM
     from effactor_interpreters.simulation.choices.script import Deviation, Script
     from effactor_interpreters.simulation.choices.token import Recording
 
-    far = Recording("oversells", 0, "async", Script((Deviation(0, 7, 0, 0, 0),))).encode()
+    far = Recording("oversells", 0, CALM, Script((Deviation(0, 7, 0, 0, 0),))).encode()
     assert isinstance(replay(changed, far).error, NonDeterminism)
     assert replay(changed, token) is not None
 
@@ -876,17 +877,20 @@ def test_the_broken_down_time_is_virtual_too() -> None:
 
 def test_a_verdict_says_its_numbers() -> None:
     assert str(explore(in_turn)) == (
-        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), all schedules tried: "
+        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), all "
+        "schedules tried: "
         "no failure"
     )
     text = str(explore(two_tells, 5000))
     assert text == (
-        "191 runs of 20 schedules (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), "
+        "191 runs of 20 schedules (strategy portfolio, seed 0, order any, max_delay 1 s, no "
+        "faults), "
         "all schedules tried: no failure"
     )
     text = str(explore(two_tells, 5, strategy="deviations"))
     assert text.startswith(
-        "5 schedules (strategy deviations, seed 0, order any, max_delay 1 s, no faults): no failure; "
+        "5 schedules (strategy deviations, seed 0, order any, max_delay 1 s, no faults): no "
+        "failure; "
     )
 
 
@@ -894,7 +898,8 @@ def test_a_sometimes_report_says_only_that() -> None:
     verdict = explore(lambda sim: sim.sometimes(False, "luck"), 5)
     assert str(verdict) == (
         "Violation: 'luck' must be true in some run, but was false in all runs\n\n"
-        "  it never happened in 1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults)"
+        "  it never happened in 1 schedule (strategy portfolio, seed 0, order any, max_delay 1 "
+        "s, no faults)"
     )
 
 
@@ -1095,10 +1100,11 @@ def test_a_swallowed_escape_in_the_scenario_itself_is_found() -> None:
 
 
 def test_a_token_with_choices_that_never_came_is_non_determinism() -> None:
+    from effactor_interpreters.simulation.choices.conditions import CALM
     from effactor_interpreters.simulation.choices.script import Deviation, Script
     from effactor_interpreters.simulation.choices.token import Recording
 
-    far = Recording("in_turn", 0, "async", Script((Deviation(99, 1, 0, 0, 99),))).encode()
+    far = Recording("in_turn", 0, CALM, Script((Deviation(99, 1, 0, 0, 99),))).encode()
     assert isinstance(replay(in_turn, f"{far}\n").error, NonDeterminism)
 
 

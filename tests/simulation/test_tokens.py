@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import math
 import re
 import zlib
 from contextlib import suppress
@@ -19,6 +20,7 @@ from effactor.errors import BadToken, EffactorError, NonDeterminism, Violation
 from effactor.faults import crash
 from effactor.faults._fault import RECORDED
 from effactor.interpreters import Faults, explore, replay, simulate
+from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import Deviation, Place, RecordedFault, Script
 from effactor_interpreters.simulation.choices.token import PREFIX, Recording, decode
 from effactor_interpreters.simulation.faults import injection
@@ -68,7 +70,9 @@ def test_what_is_written_can_be_read() -> None:
         ),
     )
     for delivery in ("fifo", "causal", "unordered"):
-        recording = Recording("shop", 2**70, "latency", script, delivery, 0xABCD)
+        recording = Recording(
+            "shop", 2**70, Conditions(delivery, order="asyncio", max_delay=0.1), script, 0xABCD
+        )
         assert decode(recording.encode(), "shop") == recording
 
 
@@ -144,10 +148,10 @@ STRANGE_FAULTS = st.builds(
 )
 
 
-@given(st.lists(STRANGE_FAULTS, max_size=3), st.sampled_from(("async", "latency")))
-def test_strange_faults_break_no_simulation(faults: list[RecordedFault], time: Any) -> None:
+@given(st.lists(STRANGE_FAULTS, max_size=3), st.sampled_from((math.inf, 0)))
+def test_strange_faults_break_no_simulation(faults: list[RecordedFault], max_delay: float) -> None:
     script = Script((), tuple(faults))
-    token = Recording("scenario", 0, time, script).encode()
+    token = Recording("scenario", 0, Conditions(max_delay=max_delay), script).encode()
     for mode in ("strict", "guided"):
         with suppress(BadToken):
             error = replay(counter(), token, mode=mode).error
@@ -158,11 +162,11 @@ def test_a_token_with_more_faults_than_can_be_replayed_is_refused() -> None:
     pauses = [RecordedFault("pause", f"/{n}", "step", 0) for n in range(1_001)]
     for faults in (pauses[:-1], [RecordedFault("drop", "/a", "step", n) for n in range(5_000)]):
         script = Script((), tuple(faults))
-        assert decode(Recording("", 0, "async", script).encode(), None).script == script
+        assert decode(Recording("", 0, CALM, script).encode(), None).script == script
     timers = [RecordedFault("drop", "/a", "time", n) for n in range(1_001)]
     for faults in (pauses, timers):
         with pytest.raises(BadToken, match="it has more than 1,000 faults"):
-            decode(Recording("", 0, "async", Script((), tuple(faults))).encode(), None)
+            decode(Recording("", 0, CALM, Script((), tuple(faults))).encode(), None)
 
 
 def test_a_guided_replay_recognises_messages_once_however_many_were_lost(
@@ -178,7 +182,7 @@ def test_a_guided_replay_recognises_messages_once_however_many_were_lost(
     counts: list[int] = []
     for lost in (60, 600):
         drops = tuple(RecordedFault("drop", "/account", "step", 0, 0, 2) for _ in range(lost))
-        token = Recording("scenario", 0, "async", Script((), drops)).encode()
+        token = Recording("scenario", 0, CALM, Script((), drops)).encode()
         assert replay(counter(), token, mode="guided").misaligned == lost
         counts.append(len(looked))
         looked.clear()
@@ -252,13 +256,15 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
     assert repr(replay(scenario, failure.token).error) == repr(failure.error)
 
 
-@pytest.mark.parametrize("time", ["async", "latency"])
-def test_a_run_is_its_token(time: Any) -> None:
+@pytest.mark.parametrize("max_delay", [math.inf, 0])
+def test_a_run_is_its_token(max_delay: float) -> None:
     kinds = ("crash", "restart", "pause", "drop", "delay", "reorder")
     permitted: dict[str, Any] = dict.fromkeys(kinds, True)
     for seed in range(40):
         scenario = counter()
-        run = simulate(scenario, seed, time=time, faults=Faults(3, **permitted), duplicating=True)
+        run = simulate(
+            scenario, seed, max_delay=max_delay, faults=Faults(3, **permitted), duplicating=True
+        )
         again = replay(scenario, run.token)
         assert again.digest == run.digest
         assert again.token == run.token

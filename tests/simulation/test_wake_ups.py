@@ -250,24 +250,6 @@ def test_sleeps_that_end_close_together_end_in_any_order(
     assert len(found) == orders
 
 
-def test_one_timeout_a_run_beats_work_outside() -> None:
-    async def scenario(_: Simulation, log: list[Any]) -> None:
-        for _attempt in range(3):
-            try:
-                async with asyncio.timeout(5):
-                    await asyncio.sleep(0.1)
-                    log.append("done")
-            except TimeoutError:
-                log.append("late")
-
-    def late(time: str) -> set[int]:
-        return {found.count("late") for found in outcomes(scenario, time=time)}
-
-    assert late("latency") == {0}
-    assert late("bounded") == {0, 1}
-    assert late("async") == {0, 1, 2, 3}
-
-
 def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
     async def guarded(lost: bool = False) -> None:  # noqa: FBT002
         event = asyncio.Event()
@@ -278,7 +260,7 @@ def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
                 event.set()
 
         task = asyncio.create_task(work())
-        await asyncio.wait_for(event.wait(), 5)
+        await asyncio.wait_for(event.wait(), 1)
         await task
 
     verdict = explore(guarded)
@@ -286,17 +268,6 @@ def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
     assert "allowed: TimeoutError (came early)" in str(verdict)
     assert not explore(partial(guarded, lost=True)).ok
     assert not explore(guarded, max_delay=math.inf).ok
-
-
-def test_a_failure_by_an_early_timeout_says_how_to_leave_these_out() -> None:
-    async def scenario() -> None:
-        done, _ = await asyncio.wait([asyncio.create_task(asyncio.sleep(0.1))], timeout=5)
-        assert done
-
-    text = str(explore(scenario))
-    assert "ended: the timer fired before other work finished\n" in text
-    assert "explore with max_delay=0" in text
-    assert explore(scenario, max_delay=0).ok
 
 
 def test_a_test_without_actors_is_told_to_use_a_fake() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import tomllib
 from importlib import import_module
 from pathlib import Path
@@ -242,7 +241,7 @@ def test_a_wrong_mark_is_refused(session: Session) -> None:
 def test_near(sim): ...
 @pytest.mark.explore(5)
 def test_bare(sim): ...
-@pytest.mark.explore(time="soon")
+@pytest.mark.explore(order="soon")
 def test_value(sim): ...
 @pytest.mark.explore(schedules=5)
 def test_nothing(): ...
@@ -253,10 +252,7 @@ def test_nothing(): ...
     assert "explore has no argument 'schedule'; did you mean schedules?" in said
     assert "takes arguments by name only, as in explore(schedules=2000), got 5" in said
     assert "UsageError" not in said, "one line, and none of the machinery"
-    assert (
-        """pytest.mark.explore: explore: time must be "bounded", "async" or "latency", got 'soon'"""
-        in said
-    )
+    assert """pytest.mark.explore: explore: order must be "any" or "asyncio", got 'soon'""" in said
     assert "must be async or use the fixture sim" in said
 
 
@@ -412,17 +408,17 @@ def test_what_is_no_token_is_told_and_does_not_stop_the_test(
     result.stdout.fnmatch_lines([f"*{said}"])
 
 
-def test_a_token_of_another_time_mode_is_not_held_against_the_test(session: Session) -> None:
+def test_a_token_of_another_max_delay_is_not_held_against_the_test(session: Session) -> None:
     body = """
 from effactor import free_ask
 from races import Get
-@pytest.mark.explore(max_delay=math.inf)
+@pytest.mark.explore(max_delay=100)
 def test_waits(sim):
     counter = sim.spawn(Counter, "counter")
     assert sim.run(free_ask(counter, Get(), timeout=1).attempt()).value_or(None) == 0
 """
     session(body).assert_outcomes(failed=1)
-    result = session(body.replace('"async"', '"latency"'))
+    result = session(body.replace("max_delay=100", "max_delay=0"))
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(
         ["*was recorded with time='async', but the test now uses 'latency'"]

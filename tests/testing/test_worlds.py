@@ -231,7 +231,7 @@ def test_a_world_without_tokens_takes_the_default_order() -> None:
     ("arguments", "said"),
     [
         ({"strategy": "pct"}, "strategy must be one of portfolio, deviations, pos, random"),
-        ({"time": "soon"}, 'worlds: time must be "bounded", "async" or "latency"'),
+        ({"order": "soon"}, 'worlds: order must be "any" or "asyncio"'),
         ({"schedules": 0}, "worlds: schedules must be an integer >= 1, got 0"),
     ],
     ids=["strategy", "time", "schedules"],

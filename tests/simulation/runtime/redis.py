@@ -38,7 +38,7 @@ class Handling(Record):
         busy = self.busy[group, self.notes.partition_of(note.key)]
         others = [since for other, since in busy.items() if other is not member]
         self.play.ledger.demand(
-            self.play.world.time_mode != "latency" or now >= max([-LEASE, *others]) + LEASE / 2,
+            self.play.world.conditions.max_delay > 0 or now >= max([-LEASE, *others]) + LEASE / 2,
             "one member at a time has a partition, for half a lease at least",
             *(group, note, now, busy),
         )

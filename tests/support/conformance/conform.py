@@ -10,6 +10,7 @@ tried too, up to a number of runs.
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -31,7 +32,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
     check_seed,
-    check_time,
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor.interpreters import Faults, Simulation
-    from effactor_interpreters.simulation.choices.token import TimeMode
     from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.run import Scenario
@@ -288,7 +287,6 @@ def conform(
     *,
     seed: int = 0,
     faults: Faults | None = None,
-    time: TimeMode = "async",
     delivery: Order = "fifo",
     lossy: bool = False,
     duplicating: bool = False,
@@ -304,7 +302,6 @@ def conform(
         seed: Seed of the random numbers in programs.
         faults: The faults that may have happened in the live system, see `explore`. By default
             there are none, and a live system that lost a message does not conform.
-        time: See `explore`.
         delivery: See `explore`.
         lossy: Whether any message may be lost.
         duplicating: Whether any message may be delivered twice.
@@ -330,9 +327,10 @@ def conform(
     check_seed("conform", seed)
     check_count("conform", "attempts", attempts)
     check_count("conform", "max_steps", max_steps)
-    check_time("conform", time)
-    conditions = conditions_of("conform", faults, delivery, lossy=lossy, duplicating=duplicating)
-    trials = Trials(scenario, seed, time, max_steps, conditions)
+    conditions = conditions_of(
+        "conform", faults, delivery, lossy=lossy, duplicating=duplicating, max_delay=math.inf
+    )
+    trials = Trials(scenario, seed, max_steps, conditions)
     prefix: dict[int, int] = {}
     guesses: list[tuple[int, list[int], dict[int, int]]] = []
     furthest: tuple[int, int, str] = (-1, 0, "")

@@ -1,10 +1,10 @@
 """Write and read tokens: one line of text that replays a run.
 
-`ef5:` and base64 of: conditions (order, delivery, whether it failed), jitter, delay, fingerprints of
-the scenario's name and of the program, seed, deviations, faults, checksum. A deviation is the
-distance from the previous one, the index, and the identities of the event and of the default;
-a fault says what happened to whom, so that it needs no plan to happen again. So a token is as long
-as the run has deviations and faults, and does not depend on hash seeds, addresses or source text.
+`ef5:` and base64 of: conditions (order, delivery, whether it failed), jitter, delay, fingerprints
+of the scenario's name and of the program, seed, deviations, faults, checksum. A deviation is the
+distance from the previous one, the index, and the identities of the event and of the default; a
+fault says what happened to whom, so that it needs no plan to happen again. So a token is as long as
+the run has deviations and faults, and does not depend on hash seeds, addresses or source text.
 
 Older formats are refused. `ef1:` has no faults, and `ef2:` named events by one hash, numbers
 included, by which no event can be recognised once a number has shifted.

@@ -1,9 +1,9 @@
 """Virtual timers, in the order of their deadlines.
 
 A sleep of asyncio stands for work outside, whose exact duration is unknown. So sleeps that would
-end close together may end in any order (the jitter), and within `max_delay` any timer may end before
-them. All other timers are on time. So is a pause, a sleep in the test function itself: it waits for
-work, and would be a false alarm if it ended before that.
+end close together may end in any order (the jitter), and within `max_delay` any timer may end
+before them. All other timers are on time. So is a pause, a sleep in the test function itself: it
+waits for work, and would be a false alarm if it ended before that.
 """
 
 from __future__ import annotations

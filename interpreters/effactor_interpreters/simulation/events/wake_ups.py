@@ -12,11 +12,11 @@ With `order="asyncio"` only the first of them may go on.
 
 Code that calls `asyncio.sleep(0)` until something has happened is always ready. Once it comes
 back to the same place with the same variables, although nothing else has happened, it waits, as
-in one turn of a live loop after the other, until all that was under way has happened. That is a rule
-of thumb, so the verdict then does not claim all schedules. A loop that counts is work, with all its
-orders, for its first 100 turns; in the test's own task it is there to let others run, and waits at
-once. Its turns take time, so that it can count until a timer fires, but does not reach a distant
-timeout.
+in one turn of a live loop after the other, until all that was under way has happened. That is a
+rule of thumb, so the verdict then does not claim all schedules. A loop that counts is work, with
+all its orders, for its first 100 turns; in the test's own task it is there to let others run, and
+waits at once. Its turns take time, so that it can count until a timer fires, but does not reach a
+distant timeout.
 """
 
 from __future__ import annotations

@@ -48,7 +48,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
-from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
@@ -63,9 +62,6 @@ if TYPE_CHECKING:
 
 _NAMED: Final = 3
 """Timers that a verdict names."""
-
-_IN_ORDER: Final = 200
-"""Schedules that look for a failure again, in the order of asyncio."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -439,11 +435,15 @@ def explore(
         # Where faults were among the options, a repeated run numbers its choices otherwise.
         if not conditions.may_fail and found.has_passed(failing, first):
             failing.error, passing, conflict = contradiction(failing), ((), ""), ""
-        elif order == "any" and failing.recorded.has_reordered:
-            in_order = replace(trials, conditions=replace(conditions, order="asyncio"))
-            plan = strategy_of("explore", "portfolio", seed, reduces=False)
-            again = search(plan, in_order.once, _IN_ORDER, deadline=limit).failing
-            needs_any_order = again is None or not same_finding(again.error, failing.error)
+        else:
+            # A finding is told with no more assumptions than it needs.
+            on_time = trials.under(max_delay=0)
+            again = on_time.found_again(failing, limit) if failing.recorded.has_delayed else None
+            if again is not None:
+                failing, more, needed, passing, conflict = on_time.shrunk(*again, limit)
+                reruns += more
+            if order == "any" and failing.recorded.has_reordered:
+                needs_any_order = not trials.under(order="asyncio").found_again(failing, limit)
     missed = next((name for name, count in found.hits.items() if not count), None)
     if failing is None and missed is not None:
         failing = trials.repeated({}, 0)

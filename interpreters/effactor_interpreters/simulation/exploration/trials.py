@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 import time
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -26,13 +26,14 @@ from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import Following, Retracing
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.events.events import Event, short
-from effactor_interpreters.simulation.exploration.search import without_gc
+from effactor_interpreters.simulation.exploration.search import search, without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.sandbox.patches import latest_world
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, repeat, run_once, sampled
 from effactor_interpreters.simulation.shrinking.causes import contrast, relevant
-from effactor_interpreters.simulation.shrinking.shrink import shrink
+from effactor_interpreters.simulation.shrinking.shrink import same_finding, shrink
+from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 Watched: TypeAlias = "tuple[Run[Any], Sequence[Mapping[str, str]]]"
 """A run; and for each of its records the state after that step, by name of the attribute."""
 
+_BRIEFLY: Final = 200  # schedules
 _WIDTH: Final = 60  # of a value, in characters
 
 
@@ -327,6 +329,18 @@ class Trials:
             mode="places",
             horizon=sum(self.horizon),
         )
+
+    def under(self, **conditions: Any) -> Trials:
+        """Return the same with some other conditions."""
+        return replace(self, conditions=replace(self.conditions, **conditions), horizon=[])
+
+    def found_again(self, failing: Run[Any], deadline: float | None) -> tuple[Run[Any], int] | None:
+        """Search briefly for the failure of a run with other conditions; return a run and draw."""
+        plan = strategy_of("explore", "portfolio", self.seed, reduces=self.conditions.reduces)
+        found = search(plan, self.once, _BRIEFLY, deadline=deadline)
+        if found.failing is None or not same_finding(found.failing.error, failing.error):
+            return None
+        return found.failing, found.draw
 
     def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:
         """Run the schedule that another process has run."""

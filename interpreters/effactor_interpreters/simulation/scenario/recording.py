@@ -78,6 +78,11 @@ class RecordedChoices:
         return tuple(self._world.options.left_out)
 
     @property
+    def has_delayed(self) -> bool:
+        """Whether it has used any of `max_delay`."""
+        return self._world.options.delayed > 0
+
+    @property
     def has_reordered(self) -> bool:
         """Whether something overtook a ready task or callback."""
         return self._world.options.has_reordered

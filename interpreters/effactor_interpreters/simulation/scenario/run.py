@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
-    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.events.in_flight import Order
 
 A = TypeVar("A")
@@ -192,17 +191,7 @@ class Run(Generic[A]):
         """The choices that were not the default, and the faults, in words."""
         from effactor_interpreters.simulation.reports.explain import in_words
 
-        options = self._world.options
-        said: list[tuple[int, str]] = []
-        told: set[Key] = set()
-        for step, event, default in options.deviations:
-            delays = isinstance(event, Firing) and event.delay > 0
-            if event.key in told or (delays and default.key in told):
-                continue  # it only says for how long that one was late
-            late = options.late.get(default.key, 0) if delays else 0
-            if late:
-                told.add(default.key)
-            said.append((step, in_words(event, default, late / 1e9)))
+        said = [(each[0], in_words(*each[1:])) for each in self._world.options.told()]
         said += [(step, fault.describe()) for step, fault in self._world.faults_in_words]
         return tuple(text for _, text in sorted(said, key=lambda each: each[0]))
 

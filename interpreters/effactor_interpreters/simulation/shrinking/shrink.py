@@ -1,4 +1,4 @@
-"""Shrink a failing run: to the fewest faults, then deviations, then steps.
+"""Shrink a failing run: to the fewest faults, then no delay, then the fewest deviations and steps.
 
 Delta debugging (Zeller, Hildebrandt, "Simplifying and Isolating Failure-Inducing Input",
 2002) over faults and deviations; what is taken out is replaced by the default, never by a
@@ -237,7 +237,7 @@ class _Shrinking:
         """Try all tapes with one deviation or fault, then two, as far as that would be less."""
         tapes = Deviations(0)
         while self.left > 0 and not tapes.done:
-            if (tapes.bound or 0) + 2 > sum(_size(self.best)[:2]):
+            if (tapes.bound or 0) + 2 > len(self._script.faults) + len(self._script.deviations):
                 return  # the tapes that come now are no shorter than the best run
             self.taken += 1
             run = self.run(tapes.propose().chooser)
@@ -258,7 +258,7 @@ class _Shrinking:
                     break
 
 
-def _size(run: Run[Any]) -> tuple[int, int, int, int]:
+def _size(run: Run[Any]) -> tuple[int, bool, int, int, int]:
     script = run.recorded.script.without_plan()
     indices = sum(deviation.index for deviation in script.deviations)
-    return len(script.faults), len(script.deviations), run.steps, indices
+    return len(script.faults), run.recorded.has_delayed, len(script.deviations), run.steps, indices

@@ -1,13 +1,14 @@
 """What may happen next in the simulated world, which of it does, and when it has settled.
 
 Time passes for free only while nothing is due. A timer that fires although a message, a packet or a
-sleep is due makes these late, and the time that passes is taken from `max_delay`. A sleep that was
-overtaken like that comes last from then on, so that one deviation is enough for a slow call.
+sleep is due makes these late, and the time that passes is taken from `max_delay`. A sleep that
+something else was preferred to comes last from then on, so that one deviation is enough for a slow
+call.
 
-With `order="asyncio"` the loop has asyncio's turns: it runs what was ready when the turn began, then
-looks for packets, then for timers that are due, and their callbacks join the end of the queue. So
-these events are offered between two turns alone, and the next turn waits for those that cannot be
-late.
+With `order="asyncio"` the loop has asyncio's turns: it runs what was ready when the turn began,
+then looks for packets, then for timers that are due, and their callbacks join the end of the queue.
+So these events are offered between two turns alone, and the next turn waits for those that cannot
+be late.
 
 Heartbeats, polling and endless retries keep a run going without any progress. So `Rounds` counts
 time in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
@@ -32,6 +33,8 @@ from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.guard import waits_at
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.faults.events import FaultEvent
@@ -90,7 +93,6 @@ class Options:
         deviations: For each choice that was not the default: number of the record,
             event, default event.
         delayed: How many nanoseconds of `max_delay` are used up.
-        late: By how many nanoseconds events were late.
         has_reordered: Whether something overtook a ready task or callback, as nothing does live.
         reach: Which `max_delay` the timers need.
         left_out: The rules of thumb by which orders or outcomes were not offered, in words.
@@ -103,7 +105,6 @@ class Options:
     def __init__(self, world: SimulatedWorld) -> None:
         self.deviations: list[tuple[int, Event, Event]] = []
         self.delayed: int = 0
-        self.late: dict[Key, int] = {}
         self.has_reordered: bool = False
         self.reach: Reach = Reach(world.timers)
         self.left_out: dict[str, None] = {}
@@ -113,6 +114,9 @@ class Options:
         self.horizon: int = 0
         self._world = world
         self._deviated_after: list[int] = []  # steps
+        self._passed_over: list[list[Event]] = []  # by each deviation
+        self._late: dict[Key, int] = {}  # by how many nanoseconds
+        self._has_late = False  # whether a sleep comes last
         self._exact = world.conditions.order == "asyncio"
         self._max_delay = round(min(world.conditions.max_delay * SECOND, sys.float_info.max))
         self._turn_ends = 0  # with the event of this number
@@ -129,6 +133,19 @@ class Options:
             )
         )
         return Script(deviations, () if world.injector is None else tuple(world.injector.taken))
+
+    def told(self) -> Iterator[tuple[int, Event, Event, float]]:
+        """List the deviations for people; those that make one event late count as one."""
+        told: set[Key] = set()
+        for (step, event, default), passed in zip(self.deviations, self._passed_over, strict=True):
+            delayed = [each for each in passed if Firing in {type(each), type(event)}]
+            latest = max(delayed, key=lambda each: self._late.get(each.key, 0), default=default)
+            late = self._late.get(latest.key, 0) if delayed else 0
+            if not late and event.key not in told:
+                yield step, event, default, 0.0
+            elif late and latest.key not in told:
+                told.add(latest.key)
+                yield step, event, latest, late / SECOND
 
     def now(self, *, timers: bool = True) -> list[Event]:
         """List what may happen next, in the default order."""
@@ -209,7 +226,7 @@ class Options:
             if timer.when > until or delay > left or waits:
                 break
             found.append(Firing(timer, is_early=early or not on_time, delay=delay))
-        return sorted(found, key=self._comes_last) if self.late else found
+        return sorted(found, key=self._comes_last) if self._has_late else found
 
     def _comes_last(self, firing: Firing) -> bool:
         return firing.timer.late_until > self._world.steps
@@ -245,6 +262,7 @@ class Options:
         if index:
             self.deviations.append((len(world.records) + 1, event, options[0]))
             self._deviated_after.append(world.steps)
+            self._passed_over.append([] if event in self.cancellable else options[:index])
             if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
                 event.subject += f" {waits_at(self.cancellable.pop(event))}"
                 world.arrivals.append(event)
@@ -252,6 +270,10 @@ class Options:
             for passed_over in options[:index]:
                 if type(passed_over) is WakeUp:
                     passed_over.is_late = not self._exact
+                elif type(passed_over) is Firing and self._max_delay:
+                    timer = passed_over.timer
+                    if timer.is_work and not timer.late_until:
+                        timer.late_until, self._has_late = world.steps + LATE, True
                 elif type(passed_over) is Arrival and type(event) is not Arrival:
                     passed_over.is_prompt = False
         if type(event) is WakeUp:
@@ -275,13 +297,9 @@ class Options:
         else:
             self.reach.needed[timer] = 0
         for other in options if firing.delay else ():
-            due = world.nanoseconds
-            if type(other) is Firing:
-                due = max(due, other.timer.when)
-                if due < timer.when:
-                    other.timer.late_until = other.timer.late_until or world.steps + LATE
+            due = max(world.nanoseconds, other.timer.when if type(other) is Firing else 0)
             if due < timer.when:
-                self.late[other.key] = self.late.get(other.key, 0) + timer.when - due
+                self._late[other.key] = self._late.get(other.key, 0) + timer.when - due
 
 
 STEADY: Final = 5

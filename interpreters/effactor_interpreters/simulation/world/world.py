@@ -765,9 +765,13 @@ class SimulatedWorld:
             kind, subject = event.noted()
             self.records.append((kind, event.source, event.target, subject, at))
         elif len(options) > 1 and (
-            event is not options[0] or not self.records or self.records[-1][1] != event.source
+            event is not options[0]
+            or (
+                self.conditions.order == "any"
+                and (not self.records or self.records[-1][1] != event.source)
+            )
         ):
-            # A wake-up without an alternative, or after its own timer, is not recorded.
+            # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
             self.records.append(("wake", event.source, event.source, None, at))
         self.run_step(event.happen)
         self.origin = self.steps
