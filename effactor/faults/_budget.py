@@ -23,15 +23,19 @@ from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
 Permission: TypeAlias = "bool | int | Where | Iterable[Where]"
 """True for any actor, a maximum number of faults, or a list of actors."""
 
-_BY_NAME: Final = frozenset(("external", "buggify"))
+_BY_NAME: Final = {
+    "external": "functions or their names",
+    "buggify": "names of sites",
+    **dict.fromkeys(("reset", "refuse"), "addresses such as '127.0.0.1:8000'"),
+}
 
 
 class Faults:
     """The possible and planned faults of a simulated run.
 
     Set each kind of fault to True, to a maximum number, or to a list of targets. Targets are refs
-    or paths; for `external` functions or their names, for `buggify` sites. Other kinds do not
-    happen.
+    or paths; for `external` functions or their names, for `buggify` sites; for `reset` and
+    `refuse` addresses of servers, such as `"127.0.0.1:8000"`. Other kinds do not happen.
 
     Args:
         budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
@@ -50,6 +54,9 @@ class Faults:
         external: A call that `sim.answer` stubs fails or times out. Or it runs, but times out
             nevertheless.
         buggify: `effactor.programs.buggify(site)` returns True.
+        reset: A connection breaks while data is sent: none of it arrives, or half. Both ends get
+            `ConnectionResetError`.
+        refuse: An attempt to connect gets `ConnectionRefusedError`, although a server listens.
         recoverable: A function of the `Situation` after a fault. It returns whether the system must
             survive the fault; other faults do not happen.
         plan: Planned faults, such as `crash(...)`. They always happen.
@@ -83,6 +90,8 @@ class Faults:
         mailbox_full: Permission = False,
         external: Permission = False,
         buggify: Permission = False,
+        reset: Permission = False,
+        refuse: Permission = False,
         recoverable: Recoverable | None = None,
         plan: Fault | Iterable[Fault] = (),
         heal: Iterable[Where] | None = None,
@@ -237,7 +246,7 @@ def _name(kind: Kind, where: str, each: Any) -> str:
         return path_of(where, each)
     name = getattr(each, "__qualname__", each)
     if not isinstance(name, str) or not name:
-        what = "functions or their names" if kind == "external" else "names of sites"
+        what = _BY_NAME[kind]
         raise TypeError(f"{where} must list {what}, got {quoted(each)}")
     return name
 

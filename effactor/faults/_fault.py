@@ -23,13 +23,16 @@ Kind: TypeAlias = Literal[
     "mailbox_full",
     "external",
     "buggify",
+    "reset",
+    "refuse",
 ]
 Recorded: TypeAlias = Kind | Literal["heal"]
 Where: TypeAlias = "ActorRef[Any] | str"
 Outcome: TypeAlias = Literal["error", "timeout", "maybe"]
 
 KINDS: Final[tuple[Kind, ...]] = get_args(Kind)
-RECORDED: Final[tuple[Recorded, ...]] = (*KINDS, "heal")
+RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-2], "heal", *KINDS[-2:])
+"""Tokens have the index of a kind in here, so a new one comes last."""
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
 LASTING: Final = 10.0
 """The default duration of a temporary fault, in seconds of virtual time."""

@@ -542,9 +542,8 @@ def test_answers_replace_calls() -> None:
 # ---------------------------------------------------------------- the border
 
 
-def connects() -> None:
-    with socket.socket() as s:
-        s.connect(("127.0.0.1", 9))
+def makes_udp_socket() -> None:
+    socket.socket(type=socket.SOCK_DGRAM)
 
 
 def starts_thread() -> None:
@@ -563,10 +562,6 @@ async def uses_to_thread() -> None:
     await asyncio.to_thread(print)
 
 
-async def opens_connection() -> None:
-    await asyncio.open_connection("127.0.0.1", 9)
-
-
 async def starts_subprocess() -> None:
     await asyncio.create_subprocess_exec("true")
 
@@ -574,12 +569,11 @@ async def starts_subprocess() -> None:
 @pytest.mark.parametrize(
     "function",
     [
-        connects,
+        makes_udp_socket,
         starts_thread,
         starts_process,
         uses_executor,
         uses_to_thread,
-        opens_connection,
         starts_subprocess,
     ],
 )
@@ -1092,7 +1086,7 @@ def test_predicates_are_functions() -> None:
 def test_a_swallowed_escape_in_the_scenario_itself_is_found() -> None:
     def scenario(_sim: Simulation) -> None:
         try:
-            socket.gethostbyname("localhost")
+            socket.getfqdn("localhost")
         except EscapedEffect:
             pass
 

@@ -95,6 +95,7 @@ class Failure:
         clients: Readable names of tasks and programs, by path.
         needs_any_order: Whether ready tasks ran in an order that asyncio does not produce, and a
             search with `order="asyncio"` did not find the failure.
+        refused: The addresses to which the run tried to connect, and at which nothing listened.
     """
 
     error: BaseException
@@ -121,6 +122,7 @@ class Failure:
     dead_letters: tuple[TraceRecord, ...] = ()
     clients: dict[str, str] = field(default_factory=dict[str, str])
     needs_any_order: bool = False
+    refused: tuple[str, ...] = ()
 
     def explain(self, width: int | None = None) -> str:
         """Explain the failure in one screen: the error, its cause, and how to replay it.
@@ -200,6 +202,7 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
         program=scenario,
         dead_letters=run.dead_letters,
         clients=run.clients,
+        refused=run.refused,
     )
 
 

@@ -149,6 +149,11 @@ def in_words(fault: RecordedFault, about: Event | None = None) -> str:
         case "external":
             how = OUTSIDE_CALLS.get(fault.detail, fault.detail)
             return f"call {fault.at} of {fault.target} {how}"
+        case "reset":
+            how = "in the middle of" if fault.detail else "before"
+            return f"a connection to {fault.target} was reset {how} packet {fault.at}"
+        case "refuse":
+            return f"connection {fault.at} to {fault.target} was refused"
         case "heal":
             return f"healed {fault.detail}"
         case "buggify":

@@ -1,7 +1,7 @@
 """`guarded()`: patch the standard library, so that simulated code cannot leave the simulation.
 
-Clocks and entropy of the standard library are virtual while a simulation runs;
-sockets, threads, processes and executors raise `EscapedEffect` at the call site.
+Clocks and entropy of the standard library are virtual while a simulation runs, and so is TCP;
+real sockets, threads, processes and executors raise `EscapedEffect` at the call site.
 Everything is patched once for a campaign, that is for all runs of an `explore` or the like, and put
 back afterwards. Other threads, and code outside of a running simulation, get the originals. A name
 that a module has imported by itself, as in `from time import time`, is replaced too (`patches`).
@@ -31,7 +31,6 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from effactor.errors import Deadlock, EscapedEffect
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy
 from effactor_interpreters.simulation.sandbox.patches import (
@@ -54,16 +53,13 @@ _STDLIB: Final = sysconfig.get_paths()["stdlib"]
 _SOCKET_METHODS: Final = (
     *("connect", "connect_ex", "bind", "listen", "accept"),
     *("send", "sendall", "sendto", "sendmsg", "recv", "recvfrom", "recvmsg"),
-    *("recv_into", "recvfrom_into", "recvmsg_into", "sendfile"),
+    *("recv_into", "recvfrom_into", "recvmsg_into", "sendfile", "dup", "detach"),
 )
 _PROCESSES: Final = (
     *("system", "fork", "forkpty", "posix_spawn", "posix_spawnp"),
     *("execv", "execve", "_exit", "kill", "killpg"),
 )
-_NAME_SERVICE: Final = (
-    *("getaddrinfo", "gethostbyname", "gethostbyname_ex"),
-    *("gethostbyaddr", "getnameinfo", "getfqdn"),
-)
+_NAME_SERVICE: Final = ("gethostbyname_ex", "gethostbyaddr", "getfqdn")
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
 
@@ -132,7 +128,7 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
         advice: What to do instead; empty for the usual.
     """
     world = latest_world()
-    if not advice and world is not None and world.acting() == SCENARIO:
+    if not advice and world is not None and not world.is_in_program:
         advice = "use a fake in the test instead"
     error = EscapedEffect(call, call_site(), advice)
     if world is not None:
@@ -253,6 +249,7 @@ def _guarded() -> Generator[None]:
 
 
 def _install(patches: Patches) -> None:
+    from effactor_interpreters.simulation.sandbox import network
     from effactor_interpreters.simulation.sandbox.loop import stand_in
 
     stand_in(patches)
@@ -260,6 +257,7 @@ def _install(patches: Patches) -> None:
     patches.put(asyncio.Lock, "_locked", _Locked())
     entropy.install(patches)
     blocking.install(patches)
+    network.install(patches)
 
     def refuse(owner: Any, name: str, call: str = "", advice: str = "") -> None:
         call = call or f"{owner.__name__}.{name}"

@@ -21,7 +21,7 @@ Invariants:
   that this holds for what a constructor makes too. On any other loop they do nothing of their own.
 * An error that reaches the default exception handler is a finding. One that a handler of the user's
   takes is none.
-* Sockets, subprocesses and executors raise `EscapedEffect`, and so does a nested run.
+* Datagrams, pipes, subprocesses and executors raise `EscapedEffect`, and so does a nested run.
 * After `shut`, nothing is scheduled any more.
 
 Rejected:
@@ -56,6 +56,7 @@ from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT, VirtualTimer
 from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users
+from effactor_interpreters.simulation.sandbox.network import NetworkLoop
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
@@ -218,7 +219,7 @@ if sys.version_info >= (3, 12):
     _EAGERLY: Final = asyncio.create_eager_task_factory(SimulatedTask)
 
 
-class SimulatedLoop(asyncio.BaseEventLoop):
+class SimulatedLoop(NetworkLoop):
     """The event loop that handlers see in the simulator.
 
     Attributes:
@@ -346,6 +347,8 @@ class SimulatedLoop(asyncio.BaseEventLoop):
                     coroutine.close()
                 except Exception:  # noqa: S110 - a dying coroutine may say anything
                     pass
+        if self.network is not None:
+            self.network.end()
         self.ready.clear()
 
     # ------------------------------------------------------------ asyncio's side
@@ -546,12 +549,8 @@ def _refusal(name: str) -> Any:
 
 
 for _name in (  # noqa: SIM905 - as a list they would fill a page
-    "run_in_executor add_reader remove_reader add_writer remove_writer "
-    "create_connection create_server create_datagram_endpoint "
-    "create_unix_connection create_unix_server connect_accepted_socket connect_read_pipe "
-    "connect_write_pipe subprocess_exec subprocess_shell getaddrinfo getnameinfo sock_recv "
-    "sock_recv_into sock_recvfrom sock_recvfrom_into sock_sendall sock_sendto sock_connect "
-    "sock_accept sock_sendfile sendfile start_tls "
+    "run_in_executor "
+    "create_datagram_endpoint connect_read_pipe connect_write_pipe subprocess_exec subprocess_shell "
     "set_default_executor stop close"
 ).split():
     setattr(SimulatedLoop, _name, _refusal(_name))

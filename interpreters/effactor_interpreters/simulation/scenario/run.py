@@ -175,6 +175,12 @@ class Run(Generic[A]):
         return dict(self._world.clients.names)
 
     @property
+    def refused(self) -> tuple[str, ...]:
+        """The addresses to which the run tried to connect, and at which nothing listened."""
+        network = self._world.loop().network
+        return () if network is None else tuple(network.refused)
+
+    @property
     def digest(self) -> str:
         """Hash of the trace and the result. The same token gives the same digest everywhere."""
         from effactor.traces._canonical import canonical, digest
@@ -256,7 +262,14 @@ def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         # The finding: pytest's own are no Exceptions, and a SystemExit would end the campaign.
         except BaseException as raised:
             error = None if world.unheard.excuses(raised) else raised
-    return Run(scenario_name(scenario), world, value, error, simulation.hits, simulation.unknown)
+    run = Run(scenario_name(scenario), world, value, error, simulation.hits, simulation.unknown)
+    if error is not None and run.refused:
+        error.add_note(
+            f"Nothing in the simulation listens at {', '.join(run.refused)}, and no packet leaves "
+            "it: start the server, or a fake one, inside of the test, as with "
+            "asyncio.start_server(handler, host, port)."
+        )
+    return run
 
 
 def sampled(chooser: Chooser, conditions: Conditions, seed: str) -> Chooser:

@@ -76,7 +76,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         """Make the system; `simulate` and `explore` do this for each run."""
         super().__init__()
         self._world = world
-        self._max_steps = max_steps
+        self._max_steps = world.max_steps = max_steps
         self._context: Context | None = None
         self._awaited: asyncio.Task[Any] | None = None
         self.system: ActorSystem = ActorSystem("sim", world=world)

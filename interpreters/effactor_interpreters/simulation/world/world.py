@@ -118,6 +118,7 @@ class SimulatedWorld:
             that tasks that are ready come first.
         nanoseconds: Virtual time since the run began.
         steps: Events that have happened.
+        max_steps: After so many, the run counts as a livelock.
         records: One entry an event or effect: kind, source, target, subject, time.
         options: What may happen next, and what was chosen.
         faults_in_words: The faults that were not planned, each with the number of its record.
@@ -162,6 +163,7 @@ class SimulatedWorld:
         self.conditions: Conditions = conditions
         self.nanoseconds: int = 0
         self.steps: int = 0
+        self.max_steps: int = sys.maxsize
         self.records: list[tuple[Kind, str, str, Any, int]] = []
         self.faults_in_words: list[tuple[int, FaultEvent]] = []
         self.answers: dict[Any, Any] = {}
@@ -241,6 +243,11 @@ class SimulatedWorld:
             return SCENARIO  # callbacks of the garbage collector read clocks at any moment
         sender = self.sender()
         return self._affected if sender == SCENARIO else sender
+
+    @property
+    def is_in_program(self) -> bool:
+        """Whether an actor or a program acts, and no plain task or callback."""
+        return self.system is not None and isinstance(self._acting(), Cell | Run)
 
     def skip(self, seconds: float) -> None:
         """Move the clock without letting anything happen."""
@@ -354,7 +361,7 @@ class SimulatedWorld:
         )
 
     def expect(
-        self, source: str, target: str, ways: dict[str, Callable[[], object]], *, prompt: bool
+        self, source: str, target: str, ways: dict[Any, Callable[[], object]], *, prompt: bool
     ) -> None:
         """Let something outside of the loop happen in a later step, see `Arrival`.
 
