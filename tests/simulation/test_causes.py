@@ -283,7 +283,7 @@ def test_endless_recursion_of_programs_is_called_that() -> None:
 
 def test_an_escaped_effect_names_the_line_of_the_user_below_a_library() -> None:
     async def scenario(sim: Simulation) -> None:
-        await anyio.to_thread.run_sync(int)
+        await anyio.run_process(["true"])
 
     error = failure_of(scenario).error
     assert isinstance(error, EscapedEffect)

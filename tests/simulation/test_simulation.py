@@ -12,7 +12,6 @@ import sys
 import threading
 import time
 import uuid
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from operator import methodcaller
 from typing import TYPE_CHECKING, Any
@@ -554,14 +553,6 @@ def starts_process() -> None:
     subprocess.run(["true"], check=False)  # noqa: S607
 
 
-def uses_executor() -> None:
-    ThreadPoolExecutor(1).submit(print)
-
-
-async def uses_to_thread() -> None:
-    await asyncio.to_thread(print)
-
-
 async def starts_subprocess() -> None:
     await asyncio.create_subprocess_exec("true")
 
@@ -572,8 +563,6 @@ async def starts_subprocess() -> None:
         makes_udp_socket,
         starts_thread,
         starts_process,
-        uses_executor,
-        uses_to_thread,
         starts_subprocess,
     ],
 )

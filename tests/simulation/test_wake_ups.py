@@ -272,7 +272,7 @@ def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
 
 def test_a_test_without_actors_is_told_to_use_a_fake() -> None:
     async def scenario() -> None:
-        await asyncio.to_thread(int)
+        await asyncio.create_subprocess_exec("true")
 
     assert "is not available in a simulation; use a fake in the test" in str(
         simulate(scenario).error

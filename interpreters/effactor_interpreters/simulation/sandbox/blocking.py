@@ -3,7 +3,8 @@
 A simulation has one thread. What would end such a wait needs the same thread, and never runs:
 that is a deadlock, live as well, and raised at once. A wait with a timeout moves the clock.
 Only threads that were started before the simulation may end a wait, and only one for something
-that was not made in it.
+that was not made in it. While a call of a thread pool is not over, each wait is refused:
+see `threads`.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ class _LikeLock(type):
 
 
 class Lock(metaclass=_LikeLock):
-    """What `threading.Lock` makes in a simulation: a lock that knows which thread holds it."""
+    """What `threading.Lock` makes in a simulation: a lock that knows if that holds it."""
 
-    __slots__ = ("_holder", "_lock")
+    __slots__ = ("_is_ours", "_lock")
 
     def __new__(cls) -> Any:
         """Make a real one for others."""
@@ -50,14 +51,16 @@ class Lock(metaclass=_LikeLock):
 
     def __init__(self) -> None:
         self._lock = _make_lock()
-        self._holder = 0
+        self._is_ours = False
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:  # noqa: FBT001, FBT002
         """Take it, as `threading.Lock` does."""
         taken = self._lock.acquire(blocking=False)
         if not taken and blocking:
             world = current_world()
-            if world is None or self._holder != threading.get_ident():
+            if world is not None and timeout != 0:
+                world.threads.check_wait("threading.Lock.acquire")
+            if world is None or not self._is_ours:
                 taken = self._lock.acquire(blocking, timeout)
             elif timeout < 0:
                 raise _stuck(
@@ -67,7 +70,7 @@ class Lock(metaclass=_LikeLock):
             else:
                 world.skip(timeout)
         if taken:
-            self._holder = threading.get_ident()
+            self._is_ours = current_world() is not None
         return taken
 
     def release(self) -> None:
@@ -106,6 +109,8 @@ def install(patches: Patches) -> None:
         world = current_world()
         if world is None or not self._is_owned():
             return real(self, timeout)
+        if timeout is None or timeout > 0:
+            world.threads.check_wait("a wait for an Event, Queue, Future or the like")
         of = getattr(self, "effactor_world", None)
         if threading.active_count() > 1 and (of is None or of() is not world):
             left = PATIENCE - waited.get(self, 0.0)

@@ -88,7 +88,7 @@ def _sleep(real: Callable[[float], None]) -> Callable[[float], None]:
         if world is None:
             real(seconds)
         else:
-            world.skip(seconds)
+            world.threads.sleep(seconds)
 
     return sleep
 

@@ -1,7 +1,7 @@
 """`guarded()`: patch the standard library, so that simulated code cannot leave the simulation.
 
 Clocks and entropy of the standard library are virtual while a simulation runs, and so is TCP;
-real sockets, threads, processes and executors raise `EscapedEffect` at the call site.
+real sockets, processes and threads outside of pools raise `EscapedEffect` at the call site.
 Everything is patched once for a campaign, that is for all runs of an `explore` or the like, and put
 back afterwards. Other threads, and code outside of a running simulation, get the originals. A name
 that a module has imported by itself, as in `from time import time`, is replaced too (`patches`).
@@ -24,6 +24,7 @@ import sysconfig
 import threading
 from collections import Counter
 from contextlib import contextmanager
+from functools import partial
 from itertools import islice
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -39,6 +40,7 @@ from effactor_interpreters.simulation.sandbox.patches import (
     enter,
     latest_world,
     leave,
+    moved_to,
 )
 
 if TYPE_CHECKING:
@@ -62,6 +64,9 @@ _PROCESSES: Final = (
 _NAME_SERVICE: Final = ("gethostbyname_ex", "gethostbyaddr", "getfqdn")
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
+
+WAITS: Final = "waiting in a thread, or for one, cannot be simulated; use a fake in the test"
+"""What to say of a wait between a thread and the loop, or another thread."""
 
 _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PTH118 - of a text
 
@@ -130,6 +135,8 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
     world = latest_world()
     if not advice and world is not None and not world.is_in_program:
         advice = "use a fake in the test instead"
+    if advice is AWAIT_IT and world is not None and world.threads.outbox is not None:
+        advice = WAITS
     error = EscapedEffect(call, call_site(), advice)
     if world is not None:
         world.escaped = world.escaped or error
@@ -249,7 +256,7 @@ def _guarded() -> Generator[None]:
 
 
 def _install(patches: Patches) -> None:
-    from effactor_interpreters.simulation.sandbox import network
+    from effactor_interpreters.simulation.sandbox import network, threads
     from effactor_interpreters.simulation.sandbox.loop import stand_in
 
     stand_in(patches)
@@ -275,12 +282,32 @@ def _install(patches: Patches) -> None:
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
     refuse(_thread, "start_new_thread", "start_new_thread")
     refuse(threading.Thread, "start")
-    refuse(concurrent.futures.ThreadPoolExecutor, "submit")
     refuse(concurrent.futures.ProcessPoolExecutor, "submit")
     refuse(asyncio, "run", advice=AWAIT_IT)
     refuse(asyncio.Runner, "run", advice=AWAIT_IT)
     refuse(asyncio.BaseEventLoop, "run_until_complete", advice=AWAIT_IT)
+    threads.install(patches)
+    # What `import` and `import_module` call for a module that is not loaded yet, and only then.
+    machinery, name = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"
+    patches.put(machinery, name, partial(_load, patches, getattr(machinery, name)))
     patches.put_names(_keeps_its_names)
+
+
+def _load(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
+    """Import a module outside of the simulation: later runs do not repeat what its code does."""
+    if current_world() is None:
+        return real(*args, **kwargs)
+    loop, state = asyncio._get_running_loop(), random.getstate()  # noqa: SLF001
+    with moved_to(None):
+        asyncio._set_running_loop(None)  # noqa: SLF001
+        random.seed()
+        try:
+            module = real(*args, **kwargs)
+        finally:
+            asyncio._set_running_loop(loop)  # noqa: SLF001
+            random.setstate(state)
+        patches.put_names(_keeps_its_names)
+    return module
 
 
 _DEEP: Final = 1000

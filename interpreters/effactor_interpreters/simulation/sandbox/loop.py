@@ -21,7 +21,7 @@ Invariants:
   that this holds for what a constructor makes too. On any other loop they do nothing of their own.
 * An error that reaches the default exception handler is a finding. One that a handler of the user's
   takes is none.
-* Datagrams, pipes, subprocesses and executors raise `EscapedEffect`, and so does a nested run.
+* Datagrams, pipes and subprocesses raise `EscapedEffect`, and so does a nested run.
 * After `shut`, nothing is scheduled any more.
 
 Rejected:
@@ -232,7 +232,8 @@ class SimulatedLoop(NetworkLoop):
     _debug = False
     _task_factory: Any = None
     _exception_handler: Any = None
-    _current_handle = None
+    _current_handle = _default_executor = None
+    _executor_shutdown_called = False
     _signals: frozenset[int] = frozenset()
 
     def __init__(self, world: SimulatedWorld) -> None:
@@ -452,7 +453,11 @@ class SimulatedLoop(NetworkLoop):
     def call_soon_threadsafe(
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> Any:
-        return self.call_soon(callback, *args, context=context)
+        if self._world.threads.outbox is None:
+            return self.call_soon(callback, *args, context=context)
+        handle = Callback(callback, args, self, context)
+        self._world.threads.send(partial(self._schedule, handle, args))
+        return handle
 
     @override
     def create_future(self) -> asyncio.Future[Any]:
@@ -549,8 +554,7 @@ def _refusal(name: str) -> Any:
 
 
 for _name in (  # noqa: SIM905 - as a list they would fill a page
-    "run_in_executor "
-    "create_datagram_endpoint connect_read_pipe connect_write_pipe subprocess_exec subprocess_shell "
-    "set_default_executor stop close"
+    "create_datagram_endpoint connect_read_pipe connect_write_pipe subprocess_exec "
+    "subprocess_shell stop close"
 ).split():
     setattr(SimulatedLoop, _name, _refusal(_name))

@@ -83,7 +83,7 @@ def _lookup(
     family: int = 0,
     type: int = 0,
     proto: int = 0,
-    flags: int = 0,  # noqa: A002
+    flags: int = 0,
 ) -> list[Any]:
     flags &= ~socket.AI_ADDRCONFIG  # it depends on the machine
     try:

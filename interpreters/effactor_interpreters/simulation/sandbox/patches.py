@@ -11,12 +11,13 @@ from __future__ import annotations
 
 import sys
 import threading
-from types import ModuleType
+from contextlib import contextmanager
+from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Generator, Iterator
 
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -56,6 +57,21 @@ def leave(outer: int) -> None:
     _active.pop()
 
 
+@contextmanager
+def moved_to(thread: int | None) -> Generator[None]:
+    """Let the simulation go on in the thread of that identity; with None, in no thread."""
+    outer, _owner[0] = _owner[0], thread or 0
+    try:
+        yield
+    finally:
+        _owner[0] = outer
+
+
+def is_suspended() -> bool:
+    """Tell whether the simulation goes on in no thread."""
+    return not _owner[0]
+
+
 class Patches:
     """Attributes that were replaced, to put back."""
 
@@ -67,6 +83,8 @@ class Patches:
     def put(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute."""
         real = getattr(owner, name, None)
+        if isinstance(owner, ModuleType) and type(value) is FunctionType is not type(real):
+            value = staticmethod(value)  # as the real one, it is no method if a class keeps it
         self._saved.append((owner, name, real, name in vars(owner)))
         setattr(owner, name, value)
         if isinstance(owner, ModuleType):

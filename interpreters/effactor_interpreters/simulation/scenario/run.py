@@ -254,6 +254,10 @@ def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         try:
             try:
                 value = perform(simulation, scenario)
+            except Exception as raised:
+                if world.threads.doubt is None:
+                    raise
+                raise world.threads.doubt from raised
             finally:
                 world.end()
                 patches.undo()

@@ -64,7 +64,7 @@ def cancel_anywhere(task: asyncio.Task[Any]) -> None:
         raise RuntimeError(
             "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
         )
-    path, owner = getattr(task, "path", SCENARIO), getattr(task, "owner", SCENARIO)
+    path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
     key = world.numbered((path, "cancel"))
     event = Arrival(world.origin, world.number(), key, path, owner, f"{short(path)} was cancelled")
     event.action, event.is_prompt, event.ways = task.cancel, False, [event]

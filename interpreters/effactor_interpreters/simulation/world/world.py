@@ -81,6 +81,7 @@ from effactor_interpreters.simulation.sandbox.loop import (
     SimulatedLoop,
     SimulatedTask,
 )
+from effactor_interpreters.simulation.sandbox.threads import Threads
 from effactor_interpreters.simulation.world import free_calls
 from effactor_interpreters.simulation.world.actor_clocks import Clocks
 from effactor_interpreters.simulation.world.findings import MutableMessages, Unheard
@@ -139,6 +140,7 @@ class SimulatedWorld:
         timers: Those that are set.
         arrivals: The packets and the like that have not arrived, each in its default way.
         under_way: All else that may happen.
+        threads: Runs the calls of thread pools.
         crashes: Crashes actors and starts them again.
         rounds: Counts the rounds since the scenario began to wait.
         wake_ups: The tasks and handlers that are ready.
@@ -194,6 +196,7 @@ class SimulatedWorld:
         self.arrivals: list[Arrival] = []
         self.wake_ups: WakeUps = WakeUps(exact=exact)
         self.origin: int = 0
+        self.threads: Threads = Threads(self)
         self.crashes: Crashes = Crashes(self)
         self._seq = 0
         self._counts: dict[str | Key, int] = {}  # events caused so far
@@ -519,8 +522,8 @@ class SimulatedWorld:
         return done
 
     def is_here(self) -> bool:
-        """Tell whether this is no handler of a dispatcher: live, that would be another thread."""
-        return handled_in_thread.get() is None
+        """Tell whether this is neither a handler of a dispatcher nor a call in a thread pool."""
+        return handled_in_thread.get() is None and self.threads.outbox is None
 
     def from_thread(self, what: str, function: Callable[[], object]) -> None:
         """Send within this step what a handler of a dispatcher tells; refuse all other calls.
@@ -532,6 +535,7 @@ class SimulatedWorld:
         if what == "tell_threadsafe" and not self.is_here():
             self._loop.call_within_step(function, outside_threads())
             return
+        self.threads.check_wait(what)
         raise escape(what, "the simulator cannot control threads; use tell and ask")
 
     def wake(self, cell: ConfiguredCell) -> None:
@@ -860,3 +864,4 @@ class SimulatedWorld:
         for system in self.systems[1:]:
             abandon(system)
         self._loop.shut()
+        self.threads.end()

@@ -1,0 +1,224 @@
+"""Calls in the threads of `ThreadPoolExecutor` and of anyio: each function runs as one step.
+
+The function runs in a real thread, one for each pool, while the simulation's thread waits for it.
+So it has the identity, the thread-local values and the context of a worker, and no running loop.
+The call begins in one event and ends in another. `time.sleep` moves the clock for the function
+alone: what it gives to the loop meanwhile, and its result, arrive in order, each at its time.
+
+Nothing else runs within a step, so a function cannot wait for anything. Such a wait is refused, as
+is a wait of the loop's thread while a call is not over. `blocking` sees most waits. One in C, or a
+loop that spins, shows only in that the function does not return.
+
+Rejected:
+
+* Running the function on the simulation's thread: a wait in C would hang, `RLock` would let it in.
+* Suspending it at `time.sleep`: a function that holds a lock meanwhile would block the next one.
+* Replacing anyio's `run_sync`: its releases differ. Their workers are alike, and run their own code
+  here, on one item at a time.
+"""
+
+# ruff: noqa: SLF001 - an executor has no public way to read its settings
+
+from __future__ import annotations
+
+import sys
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+from queue import SimpleQueue
+from threading import Event, Thread
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor.errors import EscapedEffect
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.sandbox import blocking, guard, patches
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+_DOUBTFUL: Final = 5
+"""So many sleeps may be polling that gave up: if the run fails, that may be the reason."""
+
+_ENDLESS: Final = 1000
+"""So many sleeps are polling for something that does not come."""
+
+_DEFAULT_WORKERS: Final = 32
+"""Of the loop's own executor: live, their number depends on the machine."""
+
+
+class Threads:
+    """The calls of one run.
+
+    Attributes:
+        outbox: While a function runs, what it gives to the loop, with the time; else None.
+        calls: By pool, for each call that is not over, what lets it go on. The first are under way.
+        doubt: What to raise in place of a failure of the run.
+    """
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self.outbox: list[tuple[int, Callable[[], object]]] | None = None
+        self.calls: dict[Any, dict[Iterator[str | float], Callable[[], None]]] = {}
+        self.doubt: EscapedEffect | None = None
+        self._workers: dict[Any, tuple[Thread, SimpleQueue[Any]]] = {}
+        self._futures: dict[Future[Any], Any] = {}  # of calls that have not begun: their pool
+        self._ready: set[Any] = set()  # pools whose initializer has run
+        self._sleeps = 0
+        self._world = world
+
+    def check_wait(self, call: str) -> None:
+        """Refuse a wait, if a thread waits or might end it."""
+        if any(self.calls.values()):
+            raise guard.escape(call, guard.WAITS)
+
+    def sleep(self, seconds: float) -> None:
+        """Do what `time.sleep` does, unless it is part of polling."""
+        self._sleeps += any(self.calls.values())
+        if self._sleeps == _DOUBTFUL:
+            self.doubt = EscapedEffect("time.sleep in a loop", guard.call_site(), guard.WAITS)
+        elif self._sleeps > _ENDLESS:
+            self.check_wait("time.sleep in a loop")
+        self._world.skip(seconds)
+
+    def submit(self, pool: Any, function: Callable[[], Any]) -> Future[Any]:
+        """Do what `ThreadPoolExecutor.submit` does."""
+        future = Future[Any]()
+
+        def job() -> None:
+            try:
+                if self._futures.pop(future) not in self._ready:
+                    self._ready.add(pool)
+                    _initialize(pool)
+                if future.set_running_or_notify_cancel():
+                    self.send(partial(future.set_result, function()))
+            except BaseException as error:
+                self.send(partial(future.set_exception, error))
+
+        self._futures[future] = pool
+        is_default = pool._thread_name_prefix == "asyncio"
+        self.begin(pool, _DEFAULT_WORKERS if is_default else pool._max_workers, job)
+        return future
+
+    def shut_down(self, pool: Any, *, wait: bool, cancel: bool) -> None:
+        """Cancel the calls of a pool that have not begun, or run all to their end at once."""
+        for future in [each for each, of in self._futures.items() if cancel and of is pool]:
+            future.cancel()
+        for steps in list(self.calls.get(pool, ()) if wait else ()):
+            if self.outbox is not None:
+                self.check_wait("ThreadPoolExecutor.shutdown")
+            for step in steps:
+                self._world.skip(0 if isinstance(step, str) else step)
+
+    def send(self, action: Callable[[], object]) -> None:
+        """Let the loop's thread do something, at the time that it is for the running function."""
+        if self.outbox is not None:
+            self.outbox.append((self._world.nanoseconds, action))
+
+    def begin(self, pool: Any, size: int, job: Callable[[], object]) -> None:
+        """Let a job run when fewer than *size* others of its pool are under way."""
+        world, calls = self._world, self.calls.setdefault(pool, {})
+        who, steps = world.sender(), self._steps(pool, job)
+        owner = getattr(current_tasks.get(world.loop()), "effactor_owner", who)
+
+        def go_on() -> None:
+            step = next(steps, None)
+            if isinstance(step, str):
+                words = f"the thread of {short(who)} {step}"
+                world.expect(who, owner, {words: go_on}, prompt=False)
+            elif step is not None:
+                world.call_later(step, go_on, f"sleep of {step:g} s")
+            elif calls.pop(steps, None) and len(calls) >= size:
+                list(calls.values())[size - 1]()
+
+        calls[steps] = go_on
+        if len(calls) <= size:
+            go_on()
+
+    def _steps(self, pool: Any, job: Callable[[], object]) -> Iterator[str | float]:
+        """Run a job; yield before each event its words, or the seconds until it."""
+        world = self._world
+        yield "began"
+        began, self._sleeps, self.outbox = world.nanoseconds, 0, []
+        self._run(pool, job)
+        outbox, self.outbox, world.nanoseconds = self.outbox, None, began
+        for left, (when, action) in enumerate(outbox, 1 - len(outbox)):
+            if when > world.nanoseconds:
+                yield (when - world.nanoseconds) / 1e9
+            yield "called the loop" if left else "ended"
+            action()
+
+    def _run(self, pool: Any, job: Callable[[], object]) -> None:
+        """Run a job in the real thread of its pool, and wait for it."""
+        with patches.moved_to(None):
+            done = Event()
+            if pool not in self._workers:
+                jobs = SimpleQueue[Any]()
+                name = f"{getattr(pool, '_thread_name_prefix', pool)}_0"
+                self._workers[pool] = Thread(None, _work, name, (jobs,), daemon=True), jobs
+                self._workers[pool][0].start()
+        thread, jobs = self._workers[pool]
+        with patches.moved_to(thread.ident):
+            jobs.put((job, done))
+            while not done.wait(blocking.PATIENCE):
+                if not patches.is_suspended():  # an import may take longer
+                    frame = sys._current_frames()[thread.ident or 0]  # pyright: ignore[reportPrivateUsage]
+                    call = f"a function that blocks its thread for {blocking.PATIENCE:g} s"
+                    raise EscapedEffect(call, guard.line_of(frame), guard.WAITS)
+
+    def end(self) -> None:
+        """End the real threads."""
+        for thread, jobs in self._workers.values():
+            jobs.put(None)
+            thread.join(None if self.outbox is None else 0)  # else a function has not returned
+
+
+def _initialize(pool: Any) -> None:
+    if sys.version_info >= (3, 14):
+        pool._create_worker_context().initialize()
+    elif pool._initializer is not None:
+        pool._initializer(*pool._initargs)
+
+
+def _work(jobs: SimpleQueue[Any]) -> None:
+    for job, done in iter(jobs.get, None):
+        job()
+        done.set()
+
+
+def install(patched: patches.Patches) -> None:
+    """Let the simulation run the calls of thread pools, where one runs."""
+    submit, shutdown, start = ThreadPoolExecutor.submit, ThreadPoolExecutor.shutdown, Thread.start
+
+    def submits(pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
+        world = patches.current_world()
+        if world is None or pool._shutdown:
+            return submit(pool, function, *args, **kwargs)
+        return world.threads.submit(pool, partial(function, *args, **kwargs))
+
+    def shuts_down(pool: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: FBT001, FBT002
+        world = patches.current_world()
+        if world is not None:
+            world.threads.shut_down(pool, wait=wait, cancel=cancel_futures)
+        shutdown(pool, wait, cancel_futures=cancel_futures)
+
+    def starts(worker: Any) -> None:
+        world = patches.current_world()
+        if world is None or not type(worker).__module__.startswith("anyio._backends."):
+            return start(worker)
+
+        def run(item: object) -> None:
+            worker.queue.get = iter((item, None)).__next__  # None ends its loop
+            worker.run()
+
+        def put(item: object) -> None:
+            if item is not None:  # anyio's own limiter says how many run
+                world.threads.begin(worker.name, sys.maxsize, partial(run, item))
+
+        worker.queue = SimpleNamespace(put_nowait=put, task_done=lambda: None)
+        return None
+
+    patched.put(ThreadPoolExecutor, "submit", submits)
+    patched.put(ThreadPoolExecutor, "shutdown", shuts_down)
+    patched.put(Thread, "start", starts)

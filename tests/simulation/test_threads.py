@@ -1,0 +1,258 @@
+"""Calls in thread pools run as one step; a wait for or in one of them is refused."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import queue
+import threading
+import time
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+import anyio
+import anyio.from_thread
+import anyio.to_thread
+import pytest
+
+from effactor import Actor
+from effactor.errors import EscapedEffect
+from effactor.interpreters import Simulation, explore, replay, simulate
+from effactor_interpreters.simulation.sandbox import blocking
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
+
+USER: ContextVar[str] = ContextVar("user", default="nobody")
+
+
+async def in_own_pool(function: Callable[[], Any]) -> Any:
+    with ThreadPoolExecutor(2) as pool:
+        return await asyncio.get_running_loop().run_in_executor(pool, function)
+
+
+each_way = pytest.mark.parametrize(
+    "call", [asyncio.to_thread, in_own_pool, anyio.to_thread.run_sync]
+)
+
+
+def passes(scenario: Any, schedules: int = 20) -> None:
+    verdict = explore(scenario, schedules)
+    assert verdict.ok, verdict
+
+
+@each_way
+def test_a_function_sees_what_it_sees_in_a_real_thread(call: InThread) -> None:
+    async def scenario() -> None:
+        USER.set("ann")
+        assert await call(USER.get) == ("nobody" if call is in_own_pool else "ann")
+        assert await call(threading.get_ident) != threading.get_ident()
+        assert await call(time.time) == time.time()
+        with pytest.raises(RuntimeError, match="no running event loop"):
+            await call(asyncio.get_running_loop)
+
+    before = threading.enumerate()
+    passes(scenario)
+    assert set(threading.enumerate()) <= set(before)
+
+
+@each_way
+def test_the_start_and_the_end_of_a_call_are_choices(call: InThread) -> None:
+    seen: set[str] = set()
+
+    async def scenario() -> None:
+        log: list[str] = []
+
+        async def work(name: str) -> None:
+            await call(lambda: log.append(name))
+            log.append(name.upper())
+
+        await asyncio.gather(work("a"), work("b"))
+        seen.add("".join(log))
+
+    passes(scenario, 100)
+    assert seen == {"aAbB", "abAB", "abBA", "bBaA", "baBA", "baAB"}
+
+
+def test_a_race_over_a_thread_is_shown_and_replayed() -> None:
+    async def scenario() -> None:
+        log: list[str] = []
+        await asyncio.gather(asyncio.to_thread(log.append, "a"), asyncio.to_thread(log.append, "b"))
+        assert log == ["a", "b"]
+
+    failure = explore(scenario).failure
+    assert failure is not None
+    assert "the thread of" in str(failure)
+    assert isinstance(replay(scenario, failure.token).error, AssertionError)
+
+
+@each_way
+def test_a_sleep_delays_what_the_function_sends_and_not_the_loop(call: InThread) -> None:
+    async def scenario() -> list[tuple[str, float]]:
+        loop = asyncio.get_running_loop()
+        log: list[tuple[str, float]] = []
+
+        def note(what: str) -> None:
+            log.append((what, loop.time()))
+
+        def work() -> float:
+            time.sleep(20)
+            loop.call_soon_threadsafe(note, "half")
+            time.sleep(20)
+            return time.monotonic()
+
+        loop.call_later(10, note, "timer")
+        assert await call(work) == 40
+        note("end")
+        return log
+
+    assert simulate(scenario).value == [("timer", 10), ("half", 20), ("end", 40)]
+
+
+def test_a_call_that_is_cancelled_before_it_began_never_runs() -> None:
+    seen: set[tuple[bool, bool]] = set()
+
+    async def scenario() -> None:
+        ran = threading.Event()
+        future = asyncio.get_running_loop().run_in_executor(None, ran.set)
+        await asyncio.sleep(0)
+        has_begun = ran.is_set()
+        future.cancel()
+        await asyncio.sleep(10)
+        seen.add((has_begun, ran.is_set()))
+
+    passes(scenario)
+    assert {(False, False), (True, True)} <= seen
+
+
+def test_a_pool_keeps_its_size_its_order_and_its_initializer() -> None:
+    async def scenario() -> None:
+        loop, local = asyncio.get_running_loop(), threading.local()
+        loop.set_default_executor(ThreadPoolExecutor(1, "db", setattr, (local, "log", [])))
+
+        def work(number: int) -> list[int]:
+            time.sleep(10)
+            local.log.append(number)
+            return list(local.log)
+
+        logs = await asyncio.gather(*(loop.run_in_executor(None, work, n) for n in range(3)))
+        assert logs == [[0], [0, 1], [0, 1, 2]]
+        assert loop.time() >= 30
+
+    passes(scenario)
+
+
+@pytest.mark.parametrize("cancel", [False, True])
+def test_shutdown_waits_for_the_calls_or_cancels_them(*, cancel: bool) -> None:
+    async def scenario() -> None:
+        pool = ThreadPoolExecutor(1)
+        futures = [pool.submit(time.sleep, 1) for _ in range(2)]
+        pool.shutdown(cancel_futures=cancel)
+        assert [(each.done(), each.cancelled()) for each in futures] == [(True, cancel)] * 2
+        assert time.monotonic() == (0 if cancel else 2)
+        with pytest.raises(RuntimeError, match="after shutdown"):
+            pool.submit(int)
+
+    passes(scenario)
+
+
+def test_anyio_keeps_its_limiter_and_its_cancellation() -> None:
+    async def scenario() -> tuple[float, ...]:
+        limiter = anyio.CapacityLimiter(2)
+        await asyncio.gather(
+            *(anyio.to_thread.run_sync(time.sleep, 10, limiter=limiter) for _ in range(3))
+        )
+        times = [time.monotonic()]
+        for abandon in (False, True):
+            with anyio.move_on_after(1):
+                await anyio.to_thread.run_sync(time.sleep, 10, abandon_on_cancel=abandon)
+            times.append(time.monotonic())
+        return tuple(times)
+
+    assert simulate(scenario).value == pytest.approx((20, 30, 31), abs=0.5)
+
+
+def test_a_thread_tells_an_actor() -> None:
+    class Log(Actor[str]):
+        last = ""
+
+        def on_receive(self, message: str) -> None:
+            self.last = message
+
+    async def scenario(sim: Simulation) -> None:
+        log = sim.spawn(Log)
+        await asyncio.to_thread(log.tell_threadsafe, "tea")
+        await asyncio.sleep(10)
+        assert sim.actor(log).last == "tea"
+
+    passes(scenario)
+
+
+def polls(seconds: float) -> None:
+    while time.monotonic() < seconds:
+        time.sleep(0.1)
+    raise TimeoutError
+
+
+def is_refused(scenario: Any) -> None:
+    error = simulate(scenario).error
+    assert isinstance(error, EscapedEffect), error
+    assert "cannot be simulated" in str(error)
+    assert error.site.startswith("test_threads.py:")
+
+
+WAITS: dict[str, Callable[[asyncio.AbstractEventLoop, Any], object]] = {
+    "coroutine": lambda loop, _: asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result(),
+    "anyio": lambda *_: anyio.from_thread.run_sync(int),
+    "event": lambda *_: threading.Event().wait(),
+    "timeout": lambda *_: threading.Event().wait(5),
+    "lock": lambda _, held: held.acquire(),
+    "queue": lambda *_: queue.Queue[int]().get(),
+    "endless polling": lambda *_: polls(1e9),
+    "polling that gives up": lambda *_: polls(1),
+    "run": lambda *_: asyncio.run(asyncio.sleep(0)),
+}
+
+
+@pytest.mark.parametrize("name", WAITS)
+def test_a_function_that_waits_cannot_be_simulated(name: str) -> None:
+    async def scenario() -> None:
+        held = threading.Lock()
+        with held, contextlib.suppress(EscapedEffect):
+            await anyio.to_thread.run_sync(WAITS[name], asyncio.get_running_loop(), held)
+
+    is_refused(scenario)
+
+
+def test_a_wait_in_c_does_not_hang(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(blocking, "PATIENCE", 0.2)
+    held = threading.RLock()
+
+    def work() -> None:
+        with held:
+            pass
+
+    async def scenario() -> None:
+        with held:
+            await asyncio.to_thread(work)
+
+    is_refused(scenario)
+
+
+def test_a_loop_that_waits_for_a_thread_cannot_be_simulated() -> None:
+    async def scenario() -> None:
+        ThreadPoolExecutor().submit(int).result()
+
+    is_refused(scenario)
+
+
+def test_a_process_pool_is_refused() -> None:
+    with ProcessPoolExecutor(1) as pool:
+
+        async def scenario() -> None:
+            await asyncio.get_running_loop().run_in_executor(pool, int)
+
+        assert "ProcessPoolExecutor.submit at test_threads.py" in str(simulate(scenario).error)
