@@ -58,6 +58,8 @@ if TYPE_CHECKING:
 # would be a second module of that name for mypy.
 pytest_plugins = ["worlds", "common", "redis_servers", "plugin_sessions", "pytester", "tiers"]
 
+os.environ.pop("COLUMNS", None)  # reports are as wide as it says
+
 # A deadline reads the wall clock: on a busy machine it fails a test that is right. Each run draws
 # other examples, so few are enough.
 settings.register_profile("effactor", deadline=None, max_examples=scaled(10))
@@ -163,7 +165,6 @@ def run_session(example: Example) -> str | None:
             **os.environ,
             **ENVIRONMENT,
             "PYTHONPATH": os.pathsep.join(sys.path),
-            "COLUMNS": "80",
             # What Hypothesis has learned of effactor's modules takes seconds to learn again.
             "HYPOTHESIS_STORAGE_DIRECTORY": str(Path(__file__).parent / ".hypothesis"),
         },

@@ -123,6 +123,16 @@ class Call(Operation[R_co]):
         return f"call {structure.function_name(self.function)}({', '.join(inside)})"
 
 
+def answer_keys(function: Any) -> list[Any]:
+    """List what an answer for a function of `free_call` may be given for, the nearest first."""
+    if not hasattr(function, "__self__"):
+        return [function]
+    owner, name = function.__self__, getattr(function, "__name__", "")
+    classes = (owner if isinstance(owner, type) else owner.__class__).__mro__
+    inherited = [getattr(cls, name) for cls in classes if hasattr(cls, name)]
+    return [function, getattr(function, "__func__", function), *inherited]
+
+
 def free_sleep(duration: float) -> Program[None]:
     """Wait for some time. The simulator advances its clock instead of waiting.
 

@@ -21,7 +21,7 @@ from effactor._quoting import class_of, quoted
 from effactor._type_hints import arguments_of, unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._effects import Effect
-from effactor.programs._environment import Call
+from effactor.programs._environment import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.signals import Abandoned
@@ -247,10 +247,10 @@ class Answers:
 
 def _keys(operation: Any, subject: Any) -> Iterator[Any]:
     yield operation
-    if subject is not NO_STUB:
-        yield subject
-        if class_of(operation) is not Call:  # a function's class says nothing about it
-            yield from class_of(subject).__mro__
+    if class_of(operation) is Call:  # a function's class says nothing about it
+        yield from answer_keys(subject)
+    elif subject is not NO_STUB:
+        yield from (subject, *class_of(subject).__mro__)
     yield class_of(operation)
 
 

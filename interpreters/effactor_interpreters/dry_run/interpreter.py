@@ -42,14 +42,15 @@ def dry_run(
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
     Look("tea"))`; a message, an effect, or a function of `free_call`; the class of a message or
     effect, or a base class; the class of an operation. For a task of an ephemeral agent, the class
-    of the agent comes first.
+    of the agent comes first. A method of a class, such as `Payments.charge`, stands for that method
+    of every instance, also of subclasses; a key for one instance comes first.
 
     The values of *answers* can be:
 
     - A value: it is the result.
     - A function that returns the result. It is called with the message or effect. For `free_call`,
-      it gets the arguments of the call, for an agent the input, and for other operations the
-      operation.
+      it gets the arguments of the call (without `self`), for an agent the input, and for other
+      operations the operation.
     - An exception, as a value, returned or raised: the actor's handler raises it. It is a failure
       if the message declares it or if it is an `AskFailed`. Otherwise the failure is
       `HandlerFailed`. For operations other than an ask, an exception is a defect.

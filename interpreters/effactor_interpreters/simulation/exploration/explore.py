@@ -128,8 +128,8 @@ class Failure:
         """Explain the failure in one screen: the error, its cause, and how to replay it.
 
         Args:
-            width: Largest number of characters in a line; None for the width of the terminal. The
-                line with the token is never wrapped.
+            width: Largest number of characters in a line; None for the width of the terminal, or
+                of the variable `COLUMNS`. The line with the token is never wrapped.
 
         Returns:
             Text of at most 80 lines, or more if lines are wrapped.

@@ -83,6 +83,19 @@ class Folded:
         """Say what came again, by number of the record."""
         return {step: again.remark() for step, again in self.again.items()}
 
+    def notes(self, marks: Mapping[int, str]) -> dict[int, str]:
+        """Say the time, what came again and what is marked, by number of the record."""
+        notes = {step: text[3:] for step, text in {**self.remarks(), **marks}.items()}
+        for step, time in _clock(self.records).items():
+            notes[step] = f"at {time}: {notes.get(step, '')}".removesuffix(": ")
+        return notes
+
+
+def _clock(records: Sequence[TraceRecord]) -> dict[int, str]:
+    """Say the time at each record for which the clock has moved; it begins at 0."""
+    pairs = zip([0.0, *(record.time for record in records)], records, strict=False)
+    return {record.step: f"{record.time:.10g} s" for time, record in pairs if record.time != time}
+
 
 def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
     """Fold rounds that are equal but for their times; in a long trace also those that are alike."""
@@ -202,6 +215,12 @@ def _circle(error: Deadlock, at: float, added: int) -> Iterator[TraceRecord]:
         yield TraceRecord(-number, "tell", who, whom, _Words(f"waits ({what})"), at)
 
 
+_ALIKE: Final = re.compile(
+    r"(?:if )?(.+?)(?: beg[ai]ns?| continue.)? before \1(?: beg[ai]n| continue|,|$)"
+)
+"""A sentence on two who have one name for people, as the tasks of a library have its caller's."""
+
+
 def with_clients(failure: Failure) -> Failure:
     """Name the tasks and programs of a failure as people know them.
 
@@ -218,8 +237,12 @@ def with_clients(failure: Failure) -> Failure:
         path = names[f"/{found[2]}"]
         return path if found[1] else short(path)
 
+    def in_full(found: re.Match[str]) -> str:
+        return f"{name(found)} ({found[2].removeprefix(f'{name(found)}/')})"
+
     def named(texts: Iterable[str]) -> tuple[str, ...]:
-        return tuple(re.sub(rf"(?<!\w)(/?)({paths})(?![\w/])", name, text) for text in texts)
+        sub = re.compile(rf"(?<!\w)(/?)({paths})(?![\w/])").sub
+        return tuple(sub(in_full if _ALIKE.match(sub(name, t)) else name, t) for t in texts)
 
     error = failure.error
     if isinstance(error, Deadlock):
@@ -248,8 +271,10 @@ def renamed(records: Iterable[TraceRecord], names: Mapping[str, str]) -> tuple[T
 _ROWS: Final = 24
 _COLUMNS: Final = 6
 _GAP: Final = 12  # least characters between two columns
+_WIDE_GAP: Final = 20  # the same, for more columns than `_COLUMNS`
+_BESIDE: Final = 36  # characters for a remark beside the picture; on a narrow terminal it is below
 DRAWN: Final = 100
-"""Characters of a line, if there is room."""
+"""Characters of a line, if there is no terminal."""
 _NAMED: Final = 3
 ARROWS: Final = frozenset({"ask", "tell", "reply", "failure", "start", "started", "stop"})
 SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "io", "crash", "restart", "fault"}
@@ -259,12 +284,14 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     """Draw the messages of a trace; of a long one those near its marks and near its end.
 
     Args:
-        room: Most characters of a line; a remark may go beyond 100.
+        room: Most characters of a line; a remark may go beyond `DRAWN`, which is for no terminal.
     """
     events = [record for record in trace if record.kind in SHOWN or record.step in marks]
     folded = fold(events, marks)
     near = _near(folded.records, marks)
-    kept = _columns(near, min(_COLUMNS, room // _GAP))
+    margin = max((len(time) + 1 for time in _clock(near).values()), default=0)  # for the clock
+    free = room - margin
+    kept = _columns(near, max(min(_COLUMNS, free // _GAP), (free - _BESIDE) // _WIDE_GAP))
     numbers = {record.step: number for number, record in enumerate(events)}
     near.sort(key=lambda record: numbers[record.step])
     paths = dict.fromkeys(path for record in near for path in (record.source, record.target))
@@ -273,31 +300,43 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     last = f"x {_cut(outcome, room - 8)}"
     if not names:
         return [last]
-    beside = 36 if room == DRAWN else 0  # a remark stands there, or else below
-    gap = max(_GAP, min(26, (room - beside) // len(names)))
+    near = [record for record in near if {record.source, record.target} <= kept]
+    texts = [*map(short, names), *(label(record) for record in near if record.kind in ARROWS)]
+    wanted = max(26, *(len(text) + 4 for text in texts)) if room > DRAWN else 26
+    gap = max(_GAP, min(wanted, (free - (_BESIDE if room >= DRAWN else 0)) // len(names)))
     place = {path: gap // 2 + i * gap for i, path in enumerate(names)}
     width = gap * len(names)
-    lines = [_row(width, {place[p]: _cut(short(p), gap - 2) for p in names})]
+    headings, legend = _headings([short(path) for path in names], gap - 2)
+    lines = [" " * margin + _row(width, dict(zip(place.values(), headings, strict=True)))]
+    clock = _clock(near)
     remarks = {**folded.remarks(), **marks}
     after = 0  # number of the next event, if none is left out
     for record in near:
-        if not {record.source, record.target} <= kept:
-            continue
         lines += _left_out(numbers[record.step] - after, "earlier" if after == 0 else "other")
-        event = _event(record, place, width)[:room]
+        event = (clock.get(record.step, "").ljust(margin) + _event(record, place, width))[:room]
         remark = remarks.get(record.step, "")
-        if remark and room < DRAWN and len(event) + 2 + len(remark) > room:
+        if remark and room != DRAWN and len(event) + 2 + len(remark) > room:
             lines += [event.rstrip(), f"{remark:>{room}}"]
         else:
             lines.append(f"{event}  {remark}".rstrip())
         again = folded.again.get(record.step)
         after = numbers[record.step] + 1 + (0 if again is None else again.records)
-    lines += [*_left_out(len(events) - after, "later"), last]
+    lines += [*_left_out(len(events) - after, "later"), last, *legend]
     if missing:
         who = ", ".join(short(path) for path in missing[:_NAMED])
         more = f" and {len(missing) - _NAMED} more" if len(missing) > _NAMED else ""
         lines.append(f"(not shown: {_cut(who, room - 30)}{more})")
     return lines
+
+
+def _headings(names: Sequence[str], width: int) -> tuple[list[str], list[str]]:
+    """Shorten names in the middle. If two become equal, number all, and list them in full."""
+    end = width // 2 - 1
+    cut = [n if len(n) <= width else f"{n[: width - end - 1]}~{n[-end:]}" for n in names]
+    if len(set(cut)) == len(cut):
+        return cut, []
+    numbered = [f"{number}: {name}" for number, name in enumerate(names, 1)]
+    return [_cut(name, width) for name in numbered], [f"({name})" for name in numbered]
 
 
 def _near(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[TraceRecord]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 import traceback
@@ -51,6 +52,8 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
     """
     if late:
         return f"{in_words(event, default)}, which was {late:g}{_LATE}"
+    if event.describe() == default.describe():
+        return f"{event.describe()} (the second of two) before {default.describe()} (the first)"
     same = event.target == default.target
     if same and isinstance(event, Delivery) and isinstance(default, Delivery):
         return f"{event.describe()} before {default.what} from {short(default.source)}"
@@ -60,7 +63,8 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
 def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one."""
     if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
-        return f"{_happening(record)}, not {brief(other.subject)}"
+        is_alike = brief(record.subject) == brief(other.subject)
+        return f"{_happening(record)}, not {'the other one' if is_alike else brief(other.subject)}"
     return f"{_happening(record)} before {_happening(other)}"
 
 
@@ -118,12 +122,12 @@ def explain(failure: Failure, width: int | None = None) -> str:
     Args:
         failure: The failure.
         width: Most characters of a line, but for the one that replays it, which is to be copied;
-            None for those of the terminal, if stdout is one.
+            None for those of the terminal, if stdout is one or `COLUMNS` is set.
 
     Returns:
         The text.
     """
-    if width is None and sys.stdout.isatty():
+    if width is None and (sys.stdout.isatty() or os.environ.get("COLUMNS")):
         width = get_terminal_size().columns
     failure = with_clients(failure)
     error = failure.error
@@ -158,7 +162,7 @@ def _story(failure: Failure, width: int | None) -> list[str]:
         lines.append(f"    ... and {len(failure.deviations) - _DEVIATIONS} more")
     lines += _hint(failure)
     needed = _slice(failure)
-    room = DRAWN if width is None else min(DRAWN, max(width, _NARROWEST) - 4)
+    room = DRAWN if width is None else max(width, _NARROWEST) - 4
     left_out = sum(record.kind in SHOWN for record in failure.trace)
     left_out -= sum(record.kind in SHOWN for record in needed)
     lines.append("")
@@ -181,8 +185,7 @@ def mermaid_of(failure: Failure) -> str:
     failure = with_clients(failure)
     marks = _marks(failure)
     folded = fold(_drawn(failure), marks)
-    remarks = folded.remarks() | marks
-    return to_mermaid(folded.records, {at: text[3:] for at, text in remarks.items()})
+    return to_mermaid(folded.records, folded.notes(marks))
 
 
 def page_of(failure: Failure, watch: Callable[[str, Collection[str]], Watched]) -> str:

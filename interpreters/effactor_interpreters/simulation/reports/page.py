@@ -149,12 +149,12 @@ def _rows(run: Seen, paths: Collection[str]) -> Iterator[_Row]:
         )
     ]
     folded = fold(drawn, marks) if len(drawn) > _MANY else Folded(drawn)
-    remarks = {**folded.remarks(), **marks}
+    remarks = folded.notes(marks)
     state: Mapping[str, str] = {}
     for record in folded.records:
         if run.states and record.step > 0:  # else it is none of the trace, and changes nothing
             state = run.states[record.step - 1]
-        yield _Row(_happened(record), remarks.get(record.step, "").removeprefix("<- "), state)
+        yield _Row(_happened(record), remarks.get(record.step, ""), state)
 
 
 def _happened(record: TraceRecord) -> str:

@@ -13,25 +13,31 @@ import _thread
 import asyncio
 import concurrent.futures
 import inspect
+import linecache
 import multiprocessing.process
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
 import sys
 import sysconfig
 import threading
+import warnings
 from collections import Counter
 from contextlib import contextmanager
+from dis import opmap, opname
 from functools import partial
 from itertools import islice
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.errors import Deadlock, EscapedEffect
+from effactor.programs._program import Program
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy
 from effactor_interpreters.simulation.sandbox.patches import (
@@ -209,6 +215,38 @@ def _refused(real: Callable[..., Any], call: str, advice: str = "") -> Any:
     return refuse
 
 
+_POP_TOP: Final = opmap["POP_TOP"]
+_TAKES_OUT: Final = re.compile(r"\b(pop|popleft|popitem|heappop|get_nowait|next|dry_run)\(")
+"""Calls whose result holds a program that was stored, or has run."""
+
+
+def _finalizer() -> Callable[[object], None]:
+    """Make the `__del__` of programs for a campaign: it warns of those that a statement discards.
+
+    Such a program is freed by the instruction that drops the result of a call. All others are freed
+    elsewhere, so that programs need no flag for having run, which the live runtime would pay for.
+    """
+    warned: set[str] = set()
+
+    def finalize(_: object) -> None:
+        frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        code, at = frame.f_code, frame.f_lasti
+        if code.co_code[at] != _POP_TOP or is_machinery(code.co_filename):
+            return
+        world, place = current_world(), f"{code.co_filename}:{frame.f_lineno}"
+        before = opname[code.co_code[:at:2].rstrip(b"\0")[-1]]  # zeros are inline caches
+        if world is None or place in warned or not before.startswith("CALL"):
+            return
+        # What `sim.run` returns to a scenario may hold programs, too.
+        is_block = code.co_flags & inspect.CO_GENERATOR or world.sender() != SCENARIO
+        if is_block and not _TAKES_OUT.search(linecache.getline(code.co_filename, frame.f_lineno)):
+            warned.add(place)
+            said = f"{code.co_name} builds a program at {line_of(frame)} that is never run"
+            warnings.warn(f'{said}: write "yield from" before it', RuntimeWarning, stacklevel=2)
+
+    return finalize
+
+
 _installed: list[Patches] = []
 
 
@@ -260,6 +298,7 @@ def _install(patches: Patches) -> None:
     from effactor_interpreters.simulation.sandbox.loop import stand_in
 
     stand_in(patches)
+    patches.put(Program, "__del__", _finalizer())
     clocks.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
     entropy.install(patches)

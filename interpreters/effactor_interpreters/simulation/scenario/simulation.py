@@ -398,9 +398,11 @@ class Simulation(Oracles, metaclass=_SimulationType):
         """Replace a function that programs call with `free_call(function, ...)`.
 
         Args:
-            function: The function to replace.
+            function: The function to replace. A method of a class, such as `Payments.charge`, is
+                replaced for every instance, also of subclasses that override it. An answer for the
+                method of one instance comes first.
             value_or_function: The value that calls return. It can also be a function that is called
-                instead, with the same arguments, or an exception to raise.
+                instead, with the same arguments (without `self`), or an exception to raise.
         """
         if not callable(function):
             raise TypeError(

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from typing_extensions import override
 
 from effactor.faults._fault import called
+from effactor.programs._environment import answer_keys
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
 
@@ -81,7 +82,8 @@ def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs:
     Returns:
         What it returned; a coroutine is to be awaited.
     """
-    answered = next((each for each in world.answers.items() if each[0] == function), None)
+    keys, given = answer_keys(function) if world.answers else (), world.answers.items()
+    answered = next((each for key in keys for each in given if each[0] == key), None)
     answer = function if answered is None else answered[1]
     if world.footprints is not None and callable(answer):
         world.footprints.write(OUTSIDE)

@@ -1,0 +1,86 @@
+"""Reports of real applications: the width, the headings, the clock, and events that look alike."""
+
+import asyncio
+import re
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from effactor import Actor, free_ask, free_sleep
+from effactor.interpreters import Failure, Simulation, explore
+
+
+class Seats(Actor[str]):
+    left = 5
+
+    def on_receive(self, message: str) -> None:
+        self.left -= 1
+
+
+def booking(names: list[str], pause: float = 0) -> Failure:
+    def scenario(sim: Simulation) -> None:
+        seats = sim.spawn(Seats, "seats")
+        book = free_ask(seats, "take")
+        book = free_sleep(pause).then(book) if pause else book
+        sim.run_all([book.named(name) for name in names])
+        assert sim.actor(seats).left > 0, "sold out"
+
+    failure = explore(scenario, 1).failure
+    assert failure is not None
+    return failure
+
+
+def headings(report: str) -> list[str]:
+    return re.split(r"  +", report.split("\n\n")[2].splitlines()[0].strip())
+
+
+@pytest.mark.parametrize("name", ["check_out_a_basket", "check_out_{}_baskets_at_once"])
+def test_headings_differ_and_lines_fit_at_any_width(name: str) -> None:
+    failure = booking([name.format(number) for number in range(5)], pause=1.5)
+    for width in range(40, 260, 7):
+        report = failure.explain(width)
+        assert len(set(headings(report))) == len(headings(report)) > 1
+        assert max(map(len, report.splitlines()[:-1])) <= width
+    assert (f"(5: {name.format(4)}#1)" in failure.explain(80)) == ("{}" in name)
+
+
+def test_columns_gives_the_width_without_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    failure = booking(["check_out_a_basket"] * 8)
+    assert "check~et#8" in headings(str(failure))
+    monkeypatch.setenv("COLUMNS", "260")
+    assert {f"check_out_a_basket#{n + 1}" for n in range(8)} < set(headings(str(failure)))
+
+
+@pytest.mark.parametrize("pause", [0, 1.5])
+def test_the_clock_is_shown_where_it_moves(pause: float, tmp_path: Path) -> None:
+    failure = booking(["book"] * 5, pause)
+    failure.html(tmp_path / "page.html")
+    times = ["1.5"] if pause else []
+    assert re.findall(r"^    (\S+) s ", str(failure), re.MULTILINE) == times
+    assert re.findall(r": at (\S+) s$", failure.diagram(), re.MULTILINE) == times
+    assert re.findall(r">at (\S+) s<", (tmp_path / "page.html").read_text("utf-8")) == times
+
+
+async def two_tasks_of_a_library() -> None:
+    queue = asyncio.Queue[int]()
+    await asyncio.gather(queue.put(1), queue.put(2))
+    assert queue.get_nowait() == 1
+
+
+async def two_timers() -> None:
+    order: list[int] = []
+    for number in (1, 2):
+        asyncio.get_running_loop().call_later(1, partial(order.append, number))
+    await asyncio.sleep(2)
+    assert order == [1, 2]
+
+
+def test_tasks_with_one_name_for_people_are_told_apart() -> None:
+    said = "the test (put#2) began before the test (put#1) began"
+    assert said in str(explore(two_tasks_of_a_library))
+
+
+def test_events_with_the_same_words_are_told_apart() -> None:
+    said = r"(a timer .* fired) \(the second of two\) before \1 \(the first\)"
+    assert re.search(said, str(explore(two_timers)))
