@@ -13,7 +13,7 @@ IDS = [case[0] for case in CASES]
 
 
 def _calm(conditions: dict[str, Any]) -> dict[str, Any]:
-    return {"time": conditions["time"]} if "time" in conditions else {}
+    return {"max_delay": conditions.get("max_delay", 1.0)}
 
 
 @pytest.mark.parametrize(("kind", "wrong", "right", "conditions"), CASES, ids=IDS)

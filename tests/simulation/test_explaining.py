@@ -219,12 +219,13 @@ def test_a_timer_that_beat_a_message_comes_with_a_hint() -> None:
 
         sim.run(impatient())
 
-    failure = failure_of(scenario)
+    failure = failure_of(scenario, max_delay=5)
     assert isinstance(failure.error, AskTimeout)
     text = failure.explain()
-    assert "the timer fired before a message arrived" in text
-    assert "max_delay=0" in text
-    assert explore(scenario, max_delay=0).ok
+    assert "the timeout of Get to /counter in impatient#1 expired before" in text
+    assert "which was 5 s late\n" in text
+    assert "explore with a smaller max_delay" in text
+    assert explore(scenario).ok
 
 
 def test_a_timer_of_asyncio_is_told_in_good_words() -> None:

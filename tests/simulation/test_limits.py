@@ -48,7 +48,7 @@ def impatient(sim: Simulation) -> None:
     sim.run(free_ask(slow, Put(1), timeout=1e-6))
 
 
-def test_slow_code_meets_no_timeout_unless_time_is_async() -> None:
+def test_slow_code_meets_no_timeout_without_a_delay() -> None:
     assert explore(impatient, max_delay=0).ok
     failure = explore(impatient, max_delay=math.inf).failure
     assert failure is not None
@@ -136,7 +136,7 @@ def test_two_timers_fire_in_the_order_of_their_deadlines_in_every_schedule() -> 
         sim.run_all([timer(2), timer(1)])
         orders.add(tuple(fired))
 
-    assert explore(scenario, strategy="exhaustive").exhausted
+    assert explore(scenario, strategy="exhaustive", max_delay=2).exhausted
     # In the other order the first had not begun yet: then its time is later.
     assert orders == {(1, 2), (2, 1)}
 

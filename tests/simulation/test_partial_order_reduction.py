@@ -313,7 +313,7 @@ def test_dpor_comes_to_all_outcomes(scenario: Callable[[Simulation], object]) ->
         def noted(sim: Simulation, came: set[str] = came) -> None:
             came.add(repr(scenario(sim)))
 
-        assert explore(noted, 5_000, strategy=strategy).exhausted
+        assert explore(noted, 5_000, strategy=strategy, max_delay=5).exhausted
     assert found["dpor"] == found["exhaustive"]
     assert len(found["dpor"]) > 1
 

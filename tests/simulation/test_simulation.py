@@ -335,16 +335,6 @@ def test_any_of_the_timers_that_are_due_together_may_fire_first(seconds: tuple[i
     assert first == {n for n, delay in enumerate(seconds) if delay == 1}
 
 
-def test_a_timer_that_beats_a_message_is_said_as_such() -> None:
-    def scenario(sim: Simulation) -> None:
-        assert timeout_race(sim) == "Success"
-
-    failure = explore(scenario).failure
-    assert failure is not None
-    assert "the timer fired before a message arrived" in failure.deviations[0]
-    assert "timeout of Look" in failure.deviations[0]
-
-
 # ---------------------------------------------------------------- findings
 
 
@@ -756,10 +746,10 @@ def test_wrong_arguments_are_refused_with_advice() -> None:
 @pytest.mark.parametrize(
     ("token", "reason"),
     [
-        ("nonsense", "a token starts with 'ef4:'"),
-        ("ef4:", "damaged"),
-        ("ef4:!!!!", "damaged"),
-        ("ef4:AAAA", "damaged"),
+        ("nonsense", "a token starts with 'ef5:'"),
+        ("ef5:", "damaged"),
+        ("ef5:!!!!", "damaged"),
+        ("ef5:AAAA", "damaged"),
         (simulate(oversells).token[:-3], "damaged"),
         ("ef1:AAAAAAAA", "its format 'ef1:' belongs to an older version of effactor"),
         (simulate(in_turn).token, "does not belong to the scenario 'oversells'"),

@@ -142,7 +142,7 @@ def test_bare_coroutines_are_completed_in_the_same_order_in_every_run() -> None:
         coroutines = [work(n) for n in (3, 1, 2)]
         log += [await each for each in asyncio.as_completed(coroutines)]
 
-    assert outcomes(scenario) == {(1, 2, 3)}
+    assert outcomes(scenario, max_delay=0) == {(1, 2, 3)}
 
 
 def test_callbacks_run_in_order_and_before_what_became_ready_later() -> None:

@@ -382,10 +382,10 @@ def test_a_token_that_does_not_fit_any_more_is_loud(session: Session) -> None:
     ("content", "said"),
     [
         ("nonsense test_counts\n", "the saved token nonsense cannot be replayed: a token starts*"),
-        ("\x1b[2Jef4:AAAA test_counts\n", "the saved token  [[]2Jef4:AAAA cannot be replayed: *"),
+        ("\x1b[2Jef5:AAAA test_counts\n", "the saved token  [[]2Jef5:AAAA cannot be replayed: *"),
         (
-            "\ufeffef4:AAAA test_counts\r\n",
-            "the saved token ef4:AAAA cannot be replayed: it is da*",
+            "\ufeffef5:AAAA test_counts\r\n",
+            "the saved token ef5:AAAA cannot be replayed: it is da*",
         ),
         (
             "\udcff test_counts\n",
@@ -420,9 +420,7 @@ def test_waits(sim):
     session(body).assert_outcomes(failed=1)
     result = session(body.replace("max_delay=100", "max_delay=0"))
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(
-        ["*was recorded with time='async', but the test now uses 'latency'"]
-    )
+    result.stdout.fnmatch_lines(["*was recorded with max_delay=100.0, but the test now uses 0"])
 
 
 # ------------------------------------------------------------------------ suites

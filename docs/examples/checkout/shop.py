@@ -78,7 +78,8 @@ def checkout(shop: Shop, order: Order) -> Do[str, AskFailed | NoStock | Declined
         catch(AskFailed)(partial(cancel, shop, order))
     ).pipe(catch(Declined)(partial(release, shop, order)))
     receipt = yield from paid
-    yield from free_ask(shop.ledger, Record(order.id, order.cents))
+    # The sale may be recorded although the reply is lost. A new checkout could cancel its charge.
+    yield from free_ask(shop.ledger, Record(order.id, order.cents)).retry(until_replied)
     yield from free_publish(sold, Sold(order.id, order.customer, order.cents))
     return receipt
 
@@ -147,7 +148,8 @@ def checkout_one() -> Do[str, AskFailed | NoStock | Declined]:
 declining = {Charge: Declined("card ending in 0002")}
 
 # If a reply is lost, check out again. The actors ignore repeated messages of an order.
-once_more = spaced(0.2).while_(is_lost).up_to(30)
+until_replied = spaced(0.2).while_(is_lost)
+once_more = until_replied.up_to(30)
 
 
 async def checkout_all(

@@ -137,7 +137,7 @@ async def _crashes_at_any_time(sim: Simulation) -> None:
     asked = asyncio.ensure_future(ref.ask("kept"))
     await asyncio.sleep(1)
     await ref.tell("open")
-    await asyncio.sleep(0.5)
+    await asyncio.create_task(asyncio.sleep(0.5))  # unlike a sleep of the test, it may overtake
     sim.crash(ref)
     try:
         await asked

@@ -150,6 +150,8 @@ class Options:
     def now(self, *, timers: bool = True) -> list[Event]:
         """List what may happen next, in the default order."""
         world = self._world
+        if self._max_delay and world.rounds.is_fair and len(world.pending()) > 1:
+            self.left_out["delays while the run settles"] = None
         faults = None if world.injector is None else world.injector.state
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
         wake_ups = world.wake_ups
@@ -201,10 +203,7 @@ class Options:
             early: The same, or something is due that a fault has made slow.
         """
         world, now = self._world, self._world.nanoseconds
-        beats = self._max_delay > 0
-        if beats and world.rounds.is_fair:
-            beats = False
-            self.left_out["delays after the test function has ended"] = None
+        beats = self._max_delay > 0 and not world.rounds.is_fair
         if busy and not (beats or self._exact):
             return []
         if world.paused:
@@ -294,7 +293,7 @@ class Options:
         self.delayed += firing.delay
         if timer.is_work:
             self.reach.note(max(timer.when, world.nanoseconds) - self.delayed)
-        else:
+        elif timer.lasts:
             self.reach.needed[timer] = 0
         for other in options if firing.delay else ():
             due = max(world.nanoseconds, other.timer.when if type(other) is Firing else 0)

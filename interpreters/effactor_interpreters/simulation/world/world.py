@@ -31,6 +31,7 @@ from __future__ import annotations
 import re
 import sys
 from concurrent.futures import Executor, Future
+from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
@@ -319,7 +320,7 @@ class SimulatedWorld:
         what = what or "planned fault"
         timer = VirtualTimer(when, self.number(), key, self.origin, what, "/faults", callback)
         if not self._ended:
-            self.timers.add(timer)
+            heappush(self.timers.heap, timer)  # none of the user's, so its reach is not told
         return timer
 
     def schedule(self, drain: Callable[[], None]) -> None:
