@@ -19,7 +19,7 @@ from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL
-from effactor_interpreters.simulation.events.events import Delivery, Event, short
+from effactor_interpreters.simulation.events.events import Arrival, Delivery, Event, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.diagram import (
     DRAWN,
@@ -54,6 +54,8 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
         return f"{in_words(event, default)}, which was {late:g}{_LATE}"
     if event.describe() == default.describe():
         return f"{event.describe()} (the second of two) before {default.describe()} (the first)"
+    if isinstance(event, Arrival) and event is not event.ways[0]:
+        return event.describe()  # it says in what it differs
     same = event.target == default.target
     if same and isinstance(event, Delivery) and isinstance(default, Delivery):
         return f"{event.describe()} before {default.what} from {short(default.source)}"
@@ -62,7 +64,14 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one."""
-    if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
+    is_same = (record.kind, record.source, record.target) == (
+        other.kind,
+        other.source,
+        other.target,
+    )
+    if is_same and record.kind == "io":
+        return f"{record.subject}, not {other.subject}"
+    if is_same:
         is_alike = brief(record.subject) == brief(other.subject)
         return f"{_happening(record)}, not {'the other one' if is_alike else brief(other.subject)}"
     return f"{_happening(record)} before {_happening(other)}"
@@ -87,6 +96,8 @@ def _happening(record: TraceRecord) -> str:
             return f"{target} is notified that {source} has started"
         case "unstashed":
             return f"{target} unstashes {subject}"
+        case "io":
+            return str(record.subject)
         case _:
             return f"{source}: {sentence(record)}"
 

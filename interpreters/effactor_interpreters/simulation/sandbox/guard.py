@@ -18,6 +18,7 @@ import multiprocessing.process
 import os
 import random
 import re
+import selectors
 import signal
 import socket
 import subprocess
@@ -316,6 +317,7 @@ def _install(patches: Patches) -> None:
     for name in _PROCESSES:
         if hasattr(os, name):
             refuse(os, name)
+    refuse(selectors._PollLikeSelector, "register", "selector.register")  # type: ignore[attr-defined]  # noqa: SLF001  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType]
     refuse(signal, "raise_signal")
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")

@@ -38,9 +38,11 @@ import asyncio
 import logging
 import math
 import sys
+import warnings
 from abc import ABCMeta
 from asyncio import Future, Task
 from collections import deque
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple
 from weakref import ref
@@ -71,6 +73,7 @@ Ts = TypeVarTuple("Ts")
 _LOG = logging.getLogger("asyncio")
 
 _CALLBACKS_PER_STEP: Final = 100_000
+_AWAITS_IN_FINALLY: Final = 100
 
 _OF_ASYNCIO: Final = tuple(
     module.__file__ for module in (asyncio.tasks, asyncio.taskgroups, asyncio.futures)
@@ -202,6 +205,16 @@ def _number(future: Any) -> int:
 
 def _is_pending(task: Any) -> bool:
     return task._loop is not None and not task.done()  # noqa: SLF001 - None if `__init__` raised
+
+
+def _end(task: Any) -> None:
+    """Close the coroutine of a task, again for each `await` in a `finally`."""
+    task._log_destroy_pending = False  # noqa: SLF001
+    for _ in range(_AWAITS_IN_FINALLY):
+        # A dying coroutine may say anything.
+        with suppress(Exception, BaseExceptionGroup, asyncio.CancelledError):
+            task.get_coro().close()
+            return
 
 
 def stand_in(patches: Patches) -> None:
@@ -339,15 +352,13 @@ class SimulatedLoop(NetworkLoop):
         self._closed = True
         self.ready.clear()
         self._in_turn.clear()
-        left, self._tasks = self.unfinished(), []
-        for task in left:
-            task._log_destroy_pending = False  # type: ignore[attr-defined]  # noqa: SLF001  # pyright: ignore[reportAttributeAccessIssue]
-            coroutine = task.get_coro()
-            if coroutine is not None:  # pyright: ignore[reportUnnecessaryComparison]
-                try:
-                    coroutine.close()
-                except Exception:  # noqa: S110 - a dying coroutine may say anything
-                    pass
+        for _ in range(_AWAITS_IN_FINALLY):  # a `finally` may make more tasks
+            left, self._tasks = self.unfinished(), []
+            if not left:
+                break
+            with warnings.catch_warnings(action="ignore"):  # of what was never awaited or closed
+                for task in left:
+                    _end(task)
         if self.network is not None:
             self.network.end()
         self.ready.clear()

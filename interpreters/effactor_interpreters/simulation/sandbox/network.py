@@ -5,34 +5,29 @@ started with that name. `localhost` is 127.0.0.1 alone unless IPv6 is asked for:
 asyncio turns `ConnectionRefusedError` into an `OSError`, and a server gets two ports.
 """
 
+# ruff: noqa: SLF001 - the loop's selector and self-pipe have no public names
+# pyright: reportPrivateUsage=false
+
 from __future__ import annotations
 
+import _socket
 import asyncio
 import os
 import select
 import selectors
 import socket
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from zlib import crc32
 
 from typing_extensions import override
 
+from effactor_interpreters.simulation.sandbox import sockets
 from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
-from effactor_interpreters.simulation.sandbox.sockets import (
-    AF_UNIX,
-    FIRST_FD,
-    MemorySocket,
-    Network,
-)
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world, moved_to
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
-
-_getaddrinfo: Final = socket.getaddrinfo
-_getnameinfo: Final = socket.getnameinfo
+_Socket: Final = socket.socket  # a test may replace the name
+_getaddrinfo: Final = _socket.getaddrinfo
+_getnameinfo: Final = _socket.getnameinfo
 _select: Final = select.select
 
 
@@ -43,54 +38,45 @@ class NetworkLoop(asyncio.SelectorEventLoop):
         network: None until the run uses one.
     """
 
-    _world: SimulatedWorld
-    network: Network | None = None
+    _world: Any
+    network: sockets.Network | None = None
 
     @property
-    def _selector(self) -> Network:
+    def _selector(self) -> sockets.Network:
         if self.network is None:
-            self.network = Network(self._world)
+            self.network = sockets.Network(self._world)
         return self.network
 
     _transports = property(lambda self: self._selector.transports)
     _unix_server_sockets = property(lambda self: vars(self).setdefault("_unix_servers", {}))
-    # It says that `os.sendfile` is not available, so asyncio reads the file and sends it.
-    _sock_sendfile_native = vars(asyncio.BaseEventLoop)["_sock_sendfile_native"]
+    # `os.sendfile` needs a real socket.
+    _sock_sendfile_native = vars(asyncio.BaseEventLoop)["_sock_sendfile_fallback"]
 
-    @override
-    async def sendfile(self, *args: Any, fallback: bool = True, **kwargs: Any) -> int:
-        return await super().sendfile(*args, **kwargs)
-
-    @override
-    async def sock_sendfile(self, *args: Any, fallback: bool | None = True, **kwargs: Any) -> int:
-        return await super().sock_sendfile(*args, **kwargs)
+    async def _create_server_getaddrinfo(self, *args: Any, **kwargs: Any) -> list[Any]:
+        real: Any = super()
+        return [
+            _AddressInfo(each) for each in await real._create_server_getaddrinfo(*args, **kwargs)
+        ]
 
 
 class _AddressInfo(tuple[Any, ...]):
-    """A result of `getaddrinfo`: asyncio puts them into a set, whose order must not vary."""
+    """An address of a server: asyncio puts them into a set, whose order must not vary."""
 
     __slots__ = ()
 
     @override
     def __hash__(self) -> int:
-        return crc32(repr(self[4]).encode()) << 3
+        return int(self[0] != socket.AF_INET)
 
 
-def _lookup(
-    network: Network,
-    host: Any,
-    port: Any,
-    family: int = 0,
-    type: int = 0,
-    proto: int = 0,
-    flags: int = 0,
-) -> list[Any]:
+def _lookup(network: sockets.Network, host: Any, port: Any, *more: int) -> list[Any]:
+    family, kind, proto, flags, *_ = *more, 0, 0, 0, 0
     flags &= ~socket.AI_ADDRCONFIG  # it depends on the machine
     try:
-        found = _getaddrinfo(host, port, family, type, proto, flags | socket.AI_NUMERICHOST)
+        return _getaddrinfo(host, port, family, kind, proto, flags | socket.AI_NUMERICHOST)
     except socket.gaierror:
         name = os.fsdecode(host or "").lower().rstrip(".")
-        is_name = name.replace(".", "").strip("0123456789") and not {":", " ", "/"} & {*name}
+        is_name = name.strip("0123456789.") and not {":", " ", "/"} & {*name}
         if flags & socket.AI_NUMERICHOST or not is_name or f".{name}".endswith(".invalid"):
             raise
         is_6 = family == socket.AF_INET6
@@ -98,65 +84,53 @@ def _lookup(
         if not f".{name}".endswith(".localhost") and name != socket.gethostname().lower():
             number = crc32(name.encode()).to_bytes(4)
             host = f"2001:db8::{number.hex(':', 2)}" if is_6 else "240.{}.{}.{}".format(*number)
-            network.names[_getaddrinfo(host, 0)[0][4][0]] = name
-        found = _getaddrinfo(host, port, family, type, proto, flags)
-    return [_AddressInfo(each) for each in found]
+            network.names[str(_getaddrinfo(host, 0)[0][4][0])] = name
+        return _getaddrinfo(host, port, family, kind, proto, flags)
 
 
-def _name_of(network: Network, address: Any, flags: int) -> tuple[str, str]:
+def _name_of(network: sockets.Network, address: Any, flags: int) -> tuple[str, str]:
     host, port = _getnameinfo(address, flags & ~socket.NI_NAMEREQD | socket.NI_NUMERICHOST)
     names = {"127.0.0.1": "localhost", "::1": "localhost", **network.names}
     return host if flags & socket.NI_NUMERICHOST else names.get(host, host), port
 
 
-def _host_of(network: Network, name: str) -> Any:
-    return _lookup(network, name, 0, socket.AF_INET)[0][4][0]
-
-
-def _pair(_network: Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
-    one, other = (MemorySocket(family or AF_UNIX, *args, **kwargs) for _ in range(2))
+def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
+    one, other = (_Socket(family or sockets.AF_UNIX, *args, **kwargs) for _ in range(2))
+    assert isinstance(one, sockets.MemorySocket)
     one.join(other)
     return one, other
 
 
-def _new(cls: Any, family: int = -1, type: int = -1, proto: int = -1, fileno: Any = None) -> Any:  # noqa: A002
-    world = current_world()
-    if world is None or (fileno is not None and fileno < FIRST_FD):
-        return super(socket.socket, cls).__new__(cls)
-    if fileno is not None or cls not in {socket.socket, MemorySocket}:
-        raise escape(f"making a {cls.__name__} from a simulated socket, or with its own class")
-    family = socket.AF_INET if family == -1 else family
-    is_stream = type == -1 or type & 0xF == socket.SOCK_STREAM
-    if not is_stream or family not in {socket.AF_INET, socket.AF_INET6, AF_UNIX}:
-        raise escape("a socket other than TCP or a Unix stream, such as UDP,")
-    made = super(socket.socket, MemorySocket).__new__(MemorySocket)
-    made.open(world.loop()._selector, family, max(proto, 0))  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-    if type > 0 and type & getattr(socket, "SOCK_NONBLOCK", 0):
-        made.setblocking(False)  # noqa: FBT003
-    return made
+def _new(cls: Any, *args: Any, fileno: Any = None, **_kwargs: Any) -> Any:
+    fileno = args[3] if args[3:] else fileno
+    if current_world() is not None and (fileno is None or fileno >= sockets.FIRST_FD):
+        if fileno is not None or cls not in {_Socket, sockets.MemorySocket}:
+            raise escape(f"{cls.__name__}() with a simulated socket, or of a subclass,")
+        cls = sockets.MemorySocket
+    return _socket.socket.__new__(cls)
 
 
-def _fd(file: Any) -> int:
+def _fd(file: Any) -> Any:
     return file if isinstance(file, int) else file.fileno()
 
 
-def _select_now(network: Network, read: Any, write: Any, other: Any, timeout: Any = None) -> Any:
+def _select_now(network: sockets.Network, read: Any, write: Any, other: Any, *timeout: Any) -> Any:
     """Stand for `select.select`: httpcore asks so whether a server has closed a connection."""
     ours = [network.sockets.get(_fd(each)) for each in (*read, *write, *other)]
     if not any(ours):
-        return _select(read, write, other, timeout)
+        return _select(read, write, other, *timeout)
     ready = {each.fileno(): each.ready() for each in ours if each is not None}
     readable = [each for each in read if ready.get(_fd(each), 0) & selectors.EVENT_READ]
     writable = [each for each in write if ready.get(_fd(each), 0) & selectors.EVENT_WRITE]
-    if not all(ours) or not (readable or writable or timeout == 0):
+    if not all(ours) or not (readable or writable or timeout == (0,)):
         raise escape("a select that has to wait, or that has real files too,")
-    return readable, writable, []
+    return readable, writable, other[:0]
 
 
 class _Poll(dict[int, int]):
-    """Stands for `select.poll` and `select.epoll`: the masks of events by file descriptor."""
+    """Stands for `select.poll`: the masks of events by file descriptor."""
 
-    def register(self, file: Any, mask: int = 7) -> None:
+    def register(self, file: Any, mask: int = -1) -> None:
         self[_fd(file)] = mask
 
     modify = register
@@ -166,33 +140,35 @@ class _Poll(dict[int, int]):
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
         masks = (select.POLLIN, select.POLLOUT, select.POLLPRI)
-        asked = [[fd for fd in self if self[fd] & mask] for mask in masks]
+        read, write, other = ([fd for fd in self if self[fd] & mask] for mask in masks)
         seconds = None if timeout is None or timeout < 0 else timeout / 1000
-        found = dict(zip(masks, select.select(*asked, seconds), strict=True))
+        found = dict(zip(masks, select.select(read, write, other, seconds), strict=True))
         events = {fd: sum(mask for mask in masks if fd in found[mask]) for fd in self}
         return [(fd, mask) for fd, mask in events.items() if mask]
 
 
-def _in_simulation(real: Callable[..., Any], simulated: Callable[..., Any]) -> Any:
-    def call(*args: Any, **kwargs: Any) -> Any:
-        world = current_world()
-        if world is None:
-            return real(*args, **kwargs)
-        return simulated(world.loop()._selector, *args, **kwargs)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-
-    return call
-
-
 def install(patches: Patches) -> None:
     """Make sockets in memory and look names up there, where a simulation runs."""
-    patches.put(socket.socket, "__new__", staticmethod(_new))
-    for module, name, simulated in (
-        (socket, "socketpair", _pair),
-        (socket, "getaddrinfo", _lookup),
-        (socket, "getnameinfo", _name_of),
-        (socket, "gethostbyname", _host_of),
-        (select, "select", _select_now),
-        (select, "poll", lambda _: _Poll()),
-    ):
-        if hasattr(module, name):
-            patches.put(module, name, _in_simulation(getattr(module, name), simulated))
+
+    def replace(module: Any, name: str, simulated: Any) -> None:
+        def call(*args: Any, **kwargs: Any) -> Any:
+            world = current_world()
+            if world is None:
+                return real(*args, **kwargs)
+            return simulated(world.loop()._selector, *args, **kwargs)
+
+        if real := getattr(module, name, None):
+            patches.put(module, name, call)
+
+    patches.put(_Socket, "__new__", staticmethod(_new))
+    replace(socket, "socketpair", _pair)
+    replace(_socket, "getaddrinfo", _lookup)  # below `socket.getaddrinfo`, which tests replace
+    replace(socket, "getnameinfo", _name_of)
+    replace(
+        socket, "gethostbyname", lambda net, name: _lookup(net, name, 0, socket.AF_INET)[0][4][0]
+    )
+    replace(select, "select", _select_now)
+    replace(select, "poll", lambda _: _Poll())
+    # Another loop can be made, so that the attempt to run it gets its own advice.
+    live: Any = asyncio.selector_events.BaseSelectorEventLoop
+    patches.put(live, "_make_self_pipe", moved_to(None)(live._make_self_pipe))
