@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 import pytest
@@ -19,6 +20,9 @@ class Bank:
         balance = self.balance
         await asyncio.sleep(0.001)
         self.balance = balance - amount
+    async def withdraw_later(self, amount):
+        await asyncio.sleep(0.005)
+        await self.withdraw(amount)
 """
 
 
@@ -96,10 +100,7 @@ runs = []
 
 async def pay_twice(bank):
     runs.append(1)
-    first = asyncio.create_task(bank.withdraw(10))
-    await asyncio.wait([first], timeout=60)
-    await bank.withdraw(10)
-    await first
+    await asyncio.gather(bank.withdraw(10), bank.withdraw_later(10))
     assert bank.balance == 80
 
 @pytest.mark.asyncio
@@ -131,54 +132,256 @@ def test_runs(): assert (len(runs) > 3) == EXPLORED
     session(body, *mode, *command_of(result)).assert_outcomes(failed=1)
 
 
-def test_a_test_that_cannot_be_simulated_runs_as_usual_and_says_why(session: Session) -> None:
+def test_a_test_that_cannot_be_simulated_runs_as_usual_and_is_counted(session: Session) -> None:
     body = """
-import asyncio, unittest, pytest_asyncio
+import asyncio, os, socket, unittest, pytest_asyncio
 
-async def use_twice(lock):
-    async def use():
-        async with lock: await asyncio.sleep(0)
-    await asyncio.gather(use(), use())
+def is_simulated(): return "Simulated" in type(asyncio.get_running_loop()).__name__
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def shared():
-    lock = asyncio.Lock()
-    await use_twice(lock)
-    return lock
+async def shared(): return []
 
 @pytest.mark.asyncio(loop_scope="module")
-async def test_shared(shared): await use_twice(shared)
+async def test_shared(shared):
+    shared.append(1)
+    assert shared == [1] and not is_simulated()
 
 @pytest.fixture
 def once():
     yield []
 
-@pytest.mark.asyncio
-async def test_thread(once):
+async def test_process(once):
     once.append(1)
-    assert await asyncio.to_thread(len, once) == 1
+    assert os.system("") == 0 and once == [1]
 
 class TestCase(unittest.IsolatedAsyncioTestCase):
-    async def test_thread(self): await asyncio.to_thread(len, [])
+    async def test_process(self): os.system("")
 
-@pytest.mark.asyncio
-async def test_loop(): assert "Simulated" not in type(asyncio.get_running_loop()).__name__
+    async def test_skips(self):
+        if is_simulated(): self.skipTest("needs another loop")
+
+    @unittest.expectedFailure
+    async def test_expects(self): assert is_simulated()
+
+@pytest.mark.xfail(strict=True)
+async def test_expects(): assert is_simulated()
+
+async def test_server():
+    with socket.socket() if is_simulated() else socket.create_server(("127.0.0.1", 0)) as server:
+        port = 1 if is_simulated() else server.getsockname()[1]
+        _, writer = await asyncio.open_connection("127.0.0.1", port)
+        writer.close()
+
+async def test_loop(): assert not is_simulated()
+
+async def test_long():
+    for _ in range(10_100): await asyncio.sleep(1e-9)
+
+def runs(test): return lambda: asyncio.run(test())
+
+@runs
+async def test_hidden(): ...
+
+async def test_one(): ...
+
+async def test_two(): await asyncio.gather(asyncio.sleep(0.001), asyncio.sleep(0.002))
 
 @pytest.mark.explore
-async def test_asks(): await asyncio.to_thread(len, [])
+async def test_asks(): os.system("")
 """
-    result = session(body, "--explore", FEW)
-    result.assert_outcomes(passed=4, failed=1)
-    usual = "not explored, but run outside of the simulator"
+    result = session(body, *AUTO, "--explore", FEW, "-q")
+    result.assert_outcomes(passed=10, failed=1, xfailed=2)
     result.stdout.fnmatch_lines_random(
         [
-            "E *EscapedEffect: loop.run_in_executor at test_it.py:*",
-            f"test_it.py::test_shared: {usual}: *different event loop",
-            f"test_it.py::test_thread: {usual}: loop.run_in_executor at test_it.py:*",
-            f"test_it.py::TestCase::test_thread: {usual}: loop.run_in_executor at test_it.py:*",
-            f"test_it.py::test_loop: {usual}: it also fails in the default*: AssertionError: *",
+            "E *EscapedEffect: os.system at test_it.py:*",
+            "tests: 2 explored, 1 with only one schedule, 10 not explored",
+            "2 not explored: a call cannot be simulated",
+            "  test_it.py::TestCase::test_process: os.system at test_it.py:*",
+            "1 not explored: an async fixture is shared with other tests",
+            "1 not explored: nothing in the simulation listens at an address",
+            "1 not explored: a decorator runs the test",
+            "1 not explored: the test has too many steps",
+            "  test_it.py::test_loop: AssertionError: *",
         ]
     )
+
+
+def test_the_counts_of_many_tests_are_short_also_with_several_processes(session: Session) -> None:
+    body = """
+import asyncio, os
+
+@pytest.mark.parametrize("n", range(4))
+async def test_process(n): os.system("")
+
+@pytest.mark.parametrize("seconds", [60, 5, 7, 8])
+async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(1), seconds)
+"""
+    result = session(body, *AUTO, "--explore", "-n2", "-q", "--effactor-jobs=1")
+    result.stdout.fnmatch_lines(
+        [
+            "*= effactor =*",
+            "timers out of reach: * and 1 more; max_delay=4* reaches the shortest *",
+            "tests: 0 explored, 4 with only one schedule, 4 not explored",
+            "4 not explored: a call cannot be simulated (-v lists all)",
+            "  test_it.py::test_process[[]0]: *",
+            "  test_it.py::test_process[[]1]: *",
+            "8 passed*",
+        ],
+        consecutive=True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("options", "failed"),
+    [
+        ((), {"marked_order", "marked_delay"}),
+        (("--effactor-order=any",), {"order", "marked_order", "marked_delay"}),
+        (("-oeffactor_max_delay=inf",), {"delay", "marked_order", "marked_delay"}),
+        (("-oeffactor_order=asyncio", "--effactor-max-delay=0"), set[str]()),
+    ],
+)
+def test_a_test_without_the_marker_gets_the_order_of_asyncio_and_no_delays(
+    session: Session, options: tuple[str, ...], failed: set[str]
+) -> None:
+    body = """
+import asyncio
+
+async def test_order():
+    queue = asyncio.Queue()
+    await asyncio.gather(queue.put(1), queue.put(2))
+    assert queue.get_nowait() == 1
+
+async def test_delay():
+    work = asyncio.create_task(asyncio.sleep(0.01))
+    assert (await asyncio.wait([work], timeout=0.5))[0]
+
+@pytest.mark.explore
+async def test_marked_order(): await test_order()
+
+@pytest.mark.explore
+async def test_marked_delay(): await test_delay()
+"""
+    assert failures(session(body, *AUTO, "--explore", FEW, *options)) == failed
+
+
+def failures(result: pytest.RunResult) -> set[str]:
+    return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
+
+
+def test_a_failure_is_reported_unless_it_comes_from_repeating_the_test(session: Session) -> None:
+    body = """
+import asyncio, itertools, random
+
+async def race():
+    ended = []
+    async def job(seconds):
+        await asyncio.sleep(seconds)
+        ended.append(seconds)
+    await asyncio.gather(job(0.001), job(0.005))
+    return ended
+
+async def test_rare_number(): assert random.random() < 0.8
+
+async def test_usual_number(): assert random.random() < 0.2
+
+@pytest.mark.parametrize(("bad", "runs"), [(n, itertools.count(1)) for n in (2, 3)])
+async def test_not_again(bad, runs):
+    await race()
+    assert next(runs) != bad, "only once"
+
+@pytest.mark.parametrize(("most", "runs"), [(n, itertools.count(1)) for n in (1, 2)])
+async def test_state(most, runs):
+    await race()
+    assert next(runs) <= most
+
+switch = itertools.cycle([True, False])
+
+async def test_switch(): assert next(switch)
+
+async def test_polls_for_ever():
+    ended = await race()
+    while ended != sorted(ended): await asyncio.sleep(1)
+
+orders = itertools.cycle([(1, 2), (2, 1)])
+
+async def test_set():
+    await asyncio.gather(*[asyncio.sleep(seconds) for seconds in next(orders)])
+
+async def test_set_and_race():
+    await test_set()
+    assert await race() == [0.001, 0.005]
+"""
+    result = session(body, *AUTO, "--explore", FEW, "-v")
+    assert failures(result) == {
+        *("rare_number", "usual_number", "not_again", "polls_for_ever", "set_and_race")
+    }
+    result.assert_outcomes(failed=6, passed=4)
+    result.stdout.no_fnmatch_line("E *NonDeterminism*")
+    result.stdout.fnmatch_lines(
+        ["3 not explored: the test fails when it runs again*", "* the test is not deterministic"]
+    )
+
+
+def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
+    body = f"""{BANK}
+import logging, unittest
+
+async def pay_twice():
+    bank = Bank()
+    await asyncio.gather(bank.withdraw(10), bank.withdraw_later(10))
+    return bank.balance
+
+class TestCase(unittest.IsolatedAsyncioTestCase):
+    async def test_subtest(self):
+        with self.subTest(n=1): self.assertEqual(await pay_twice(), 80)
+
+    async def test_cleanup(self): self.addCleanup(self.assertEqual, await pay_twice(), 80)
+
+    async def test_log(self):
+        with self.assertLogs("bank") as logs:
+            logging.getLogger("bank").info(await pay_twice())
+        self.assertEqual(int(logs.records[0].message), 80)
+"""
+    result = session(body, *AUTO, "--explore", FEW)
+    result.assert_outcomes(failed=3)
+    assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
+
+
+def test_a_try_that_is_given_up_leaves_nothing_behind(session: Session) -> None:
+    body = """
+import asyncio, gc, logging, os, socket, warnings
+
+async def test_gives_up(caplog):
+    logging.warning("once")
+    warnings.warn("once", BytesWarning)
+    left = [socket.socket(), asyncio.sleep(1)]
+    left.append(left)
+    os.system("")
+    left[0].close()
+    await asyncio.wait([asyncio.create_task(left[1])], timeout=0.001)
+    assert len(caplog.records) == 1
+
+def test_next(): gc.collect()
+"""
+    errors = (
+        "-Werror::ResourceWarning",
+        "-Werror::RuntimeWarning",
+        "-Werror::pytest.PytestUnraisableExceptionWarning",
+    )
+    result = session(body, *AUTO, "--explore", "-rP", "-Wignore", "-Walways::BytesWarning", *errors)
+    result.assert_outcomes(passed=2, warnings=1)
+    assert result.stdout.str().count("WARNING  root") == 1
+
+
+def test_the_limit_of_pytest_timeout_ends_the_search_and_not_the_test(session: Session) -> None:
+    body = """
+import asyncio
+
+@pytest.mark.timeout(2)
+async def test_many(): await asyncio.gather(*[asyncio.sleep(1) for _ in range(20)])
+"""
+    options = "-ptimeout", "--explore", "--effactor-schedules=1000000"
+    session(body, *AUTO, *options).assert_outcomes(passed=1)
 
 
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
@@ -199,6 +402,29 @@ async def test_sleeps(group):
 """
     result = session(body, "-panyio", "--explore", FEW, "-k not trio")
     result.assert_outcomes(passed=1, deselected=1)
+
+
+@pytest.mark.parametrize(
+    "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
+)
+def test_a_test_for_another_event_loop_runs_on_it(session: Session, backend: str) -> None:
+    pytest.importorskip("trio")
+    body = f"""
+import asyncio
+
+class Own(asyncio.SelectorEventLoop): ...
+
+@pytest.fixture
+def anyio_backend(): return {backend}
+
+loops = []
+
+@pytest.mark.anyio
+async def test_runs(): loops.append(asyncio._get_running_loop())
+
+def test_ran(): assert [type(loop) for loop in loops] in ([Own], [type(None)])
+"""
+    session(body, "-panyio", "--explore").assert_outcomes(passed=2)
 
 
 def test_a_deadlock_names_the_test_and_no_fixture_that_waits_for_its_end(session: Session) -> None:

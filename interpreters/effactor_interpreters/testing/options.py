@@ -5,39 +5,34 @@ from __future__ import annotations
 import argparse
 import difflib
 import inspect
-from typing import TYPE_CHECKING, Any, Final
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import pytest
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+T = TypeVar("T")
+
 SCHEDULES: Final = 1000
 """Schedules of a test that says nothing else."""
 
-# Also settings in the configuration file, as effactor_schedules and so on.
-_SETTINGS: Final = ("schedules", "seed", "strategy", "jobs", "budget")
+TIME_LIMIT: Final = pytest.StashKey[float]()
+"""Seconds after which pytest-timeout ends a test."""
+
+_AS_ASYNCIO: Final = {"order": "asyncio", "max_delay": 0.0}
+"""For the tests that only `--explore` selects: their authors rely on what asyncio does."""
 
 
-def _number(least: int) -> Callable[[str], int]:
-    def number(text: str) -> int:
-        if not text.strip().isdecimal() or int(text) < least:
-            raise argparse.ArgumentTypeError(
-                f"must be a whole number of at least {least}, got {text!r}"
-            )
-        return int(text)
+def _reader(read: Callable[[str], T], what: str, fits: Callable[[T], bool]) -> Callable[[str], T]:
+    def checked(text: str) -> T:
+        with suppress(ValueError):
+            if fits(value := read(text)):
+                return value
+        raise argparse.ArgumentTypeError(f"must be {what}, got {text!r}")
 
-    return number
-
-
-def _seconds(text: str) -> float:
-    try:
-        seconds = float(text)
-    except ValueError:
-        seconds = 0.0
-    if not seconds > 0:
-        raise argparse.ArgumentTypeError(f"must be a number of seconds above 0, got {text!r}")
-    return seconds
+    return checked
 
 
 def _strategy(text: str) -> str:
@@ -50,12 +45,16 @@ def _strategy(text: str) -> str:
     return text
 
 
+# Options of the command line, and settings of the configuration file: effactor_seed and so on.
 _READ: Final[dict[str, Callable[[str], Any]]] = {
-    "schedules": _number(1),
-    "seed": _number(0),
+    "schedules": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
+    "seed": _reader(int, "a whole number of at least 0", lambda number: number >= 0),
     "strategy": _strategy,
-    "jobs": _number(1),
-    "budget": _seconds,
+    "jobs": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
+    "budget": _reader(float, "a number of seconds above 0", lambda seconds: seconds > 0),
+    "order": _reader(str, "'asyncio' or 'any'", lambda order: order in {"asyncio", "any"}),
+    "max_delay": _reader(float, "a number of seconds from 0 to inf", lambda seconds: seconds >= 0),
+    "jitter": _reader(float, "a fraction from 0 to 1", lambda fraction: 0 <= fraction <= 1),
 }
 _HELP: Final = {
     "schedules": f"number of schedules to try for each explored test (default: {SCHEDULES})",
@@ -63,16 +62,24 @@ _HELP: Final = {
     "strategy": "how to choose the schedules (default: portfolio)",
     "jobs": "number of parallel processes for one test (default: 1)",
     "budget": "time limit for the schedules of a test, in seconds",
+    "order": "order of ready tasks: asyncio or any (default: any; for --explore: asyncio)",
+    "max_delay": "seconds by which calls may be late in one run (default: 1; for --explore: 0)",
+    "jitter": "fraction of its time by which a sleep may be longer; 0 keeps the exact order",
 }
-_METAVARS: Final = {"budget": "SECONDS", "strategy": "NAME"}
+_METAVARS: Final = {
+    "budget": "SECONDS",
+    "max_delay": "SECONDS",
+    "strategy": "NAME",
+    "order": "NAME",
+}
 
 
 def add_options(parser: pytest.Parser) -> None:
     """Declare the options and the settings of the configuration file."""
     group = parser.getgroup("effactor", "effactor: tests in the simulator")
-    for name in _SETTINGS:
+    for name in _READ:
         group.addoption(
-            f"--effactor-{name}",
+            f"--effactor-{name.replace('_', '-')}",
             type=_READ[name],
             default=None,
             metavar=_METAVARS.get(name, "N"),
@@ -106,7 +113,7 @@ def check_configuration(config: pytest.Config) -> None:
     Raises:
         pytest.UsageError: If one of them is no such value.
     """
-    for name in _SETTINGS:
+    for name in _READ:
         _configured(config, name)
 
 
@@ -116,7 +123,7 @@ def _configured(config: pytest.Config, name: str) -> Any:
         return None
     try:
         return _READ[name](text)
-    except (argparse.ArgumentTypeError, ValueError) as error:  # the latter of 5,000 digits
+    except argparse.ArgumentTypeError as error:
         raise pytest.UsageError(
             f"effactor_{name} in the configuration of pytest: {error}"
         ) from None
@@ -156,21 +163,27 @@ def marked(item: pytest.Item) -> dict[str, Any]:
     return arguments
 
 
-def settings_of(item: pytest.Item) -> tuple[dict[str, Any], bool]:
+def settings_of(item: pytest.Item, *, asked: bool) -> tuple[dict[str, Any], bool]:
     """Say how to explore a test: the command line wins over its mark, that over the file.
+
+    Args:
+        asked: Whether the test itself asks for the simulator.
 
     Returns:
         The arguments for `explore`; and whether it is the mark that asks for the number of
         processes.
     """
     mark = marked(item)
-    settings: dict[str, Any] = {"schedules": SCHEDULES}
-    for name in _SETTINGS:
+    settings: dict[str, Any] = {"schedules": SCHEDULES} | ({} if asked else _AS_ASYNCIO)
+    if not asked and TIME_LIMIT in item.stash:
+        # The rest is for shrinking, or for the run on asyncio.
+        settings["budget"] = item.stash[TIME_LIMIT] / 4
+    for name in _READ:
         configured = _configured(item.config, name)
         if configured is not None:
             settings[name] = configured
     settings |= mark
-    for name in _SETTINGS:
+    for name in _READ:
         option = item.config.getoption(f"effactor_{name}")
         if option is not None:
             settings[name] = option

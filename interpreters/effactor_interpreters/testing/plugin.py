@@ -7,12 +7,13 @@ before a test needs it.
 from __future__ import annotations
 
 from functools import partial
-from inspect import iscoroutinefunction
+from inspect import iscoroutinefunction, unwrap
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor_interpreters.testing.options import add_options, check_configuration
+from effactor_interpreters.testing import session_summary
+from effactor_interpreters.testing.options import TIME_LIMIT, add_options, check_configuration
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.session_summary import Finding, collected, finding_of
 
@@ -88,8 +89,23 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         from effactor_interpreters.testing.scenario_runs import run_test, set_up
 
         finding = item.stash[_FINDING] = Finding()
-        vars(item)["setup"] = partial(set_up, item)
+        vars(item)["setup"] = partial(set_up, item, finding, asked=asked)
         vars(item)["runtest"] = partial(run_test, item, finding, asked=asked)
+    elif options.explore and _hides_async(item.obj):
+        item.stash[_FINDING] = Finding(counted="not explored", reason="a decorator runs the test")
+
+
+def _hides_async(test: Any) -> bool:
+    """Tell whether a function wraps an async one, with or without `functools.wraps`."""
+    test = unwrap(test.hypothesis.inner_test if hasattr(test, "hypothesis") else test)
+    inner = [cell.cell_contents for cell in getattr(test, "__closure__", None) or ()]
+    return any(map(iscoroutinefunction, [test, *inner]))
+
+
+@pytest.hookimpl(optionalhook=True, tryfirst=True)
+def pytest_timeout_set_timer(item: pytest.Item, settings: Any) -> None:
+    """Learn the limit of pytest-timeout, which was meant for one run of the test."""
+    item.stash[TIME_LIMIT] = settings.timeout
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -129,13 +145,14 @@ class Told:
         self._hits: dict[str, int] = {}
         self._notes: list[str] = []
         self._never: list[str] = []
+        self._findings: dict[str, Finding] = {}  # by test: each subtest has a report of its own
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Take what a test has found."""
         data: Any = getattr(report, "effactor_finding", None)
         if data is None:
             return
-        finding = finding_of(data)
+        finding = self._findings[report.nodeid] = finding_of(data)
         self._notes += finding.notes
         if report.passed:
             for name, count in finding.hits.items():
@@ -169,11 +186,16 @@ class Told:
                 reporter.stats.setdefault("error", []).append(_never(name))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Tell the notes."""
-        if self._notes:
+        """Tell the notes, and what was not tried."""
+        findings = self._findings.values()
+        lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(findings)]
+        if self._config.option.explore or any(each.reason for each in findings):
+            examples = None if self._config.get_verbosity() > 0 else 2
+            lines += session_summary.counted(self._findings, examples)
+        if lines:
             terminalreporter.section("effactor", yellow=True)
-            for note in dict.fromkeys(self._notes):
-                terminalreporter.write_line(note, yellow=True)
+            for line in lines:
+                terminalreporter.write_line(line, yellow=True)
 
 
 def _never(name: str) -> pytest.TestReport:

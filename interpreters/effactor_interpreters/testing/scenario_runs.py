@@ -1,15 +1,30 @@
-"""Run one test in the simulator: replay its kept tokens, explore schedules, report a failure."""
+"""Run one test in the simulator: replay its kept tokens, explore schedules, report a failure.
+
+A test that only `--explore` selects was written for asyncio, and to run once. Its failure in the
+simulator is reported only if a control run passes twice in a row: the default order, with any seed.
+That shows that the simulator can run the test, and that the test can be repeated. So the failure
+came from the order or from chance, whether or not it happens again. Without such a control, the
+first simulated run decides if it has passed, and otherwise a run on asyncio.
+
+Rejected:
+
+* Running each test on asyncio first: its sleeps would take real time.
+* Exploring in a forked process, which would keep the state of modules: not all platforms can fork.
+"""
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 import pickle
 import re
 import shlex
 import sys
+import warnings
 from contextlib import contextmanager, nullcontext, redirect_stdout
 from dataclasses import replace
+from functools import partial
 from io import StringIO
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
@@ -17,8 +32,9 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 from typing_extensions import override
 
-from effactor.errors import BadToken, EffactorError, EscapedEffect, NonDeterminism, Violation
+from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
 from effactor_interpreters.simulation.choices.conditions import CALM, conditions_of
+from effactor_interpreters.simulation.choices.script import Script
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
@@ -29,7 +45,13 @@ from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
 from effactor_interpreters.testing.regressions import Entry, kept
-from effactor_interpreters.testing.scenarios import AsyncFixtures, make_shared, renew, scenario_of
+from effactor_interpreters.testing.scenarios import (
+    AsyncFixtures,
+    make_shared,
+    needs_own_loop,
+    renew,
+    scenario_of,
+)
 from effactor_interpreters.testing.session_summary import Finding, Progress
 
 if TYPE_CHECKING:
@@ -40,9 +62,16 @@ if TYPE_CHECKING:
 _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 """Properties that one test of the suite is to fulfil, and not each."""
 
+_CONTROLS: Final = 20
+"""Seeds with which the default order is tried: a test may fail with most random numbers."""
 
-def set_up(item: pytest.Function) -> None:
+
+def set_up(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
     """Set a test up that is to run in many schedules."""
+    if reason := needs_own_loop(item, asked=asked):
+        finding.counted, finding.reason = "not explored", reason
+        _set_up_live(item)
+        return
     plugins = item.config.pluginmanager
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
@@ -58,65 +87,84 @@ def run_test(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
             run as if there were no simulator.
     """
     __tracebackhide__ = True  # a deadlock has no lines of the user's
-    callspec = getattr(item, "callspec", None)
-    if not asked and callspec is not None and callspec.params.get("anyio_backend") == "trio":
-        _run_live(item)
-        return
-    settings, jobs_asked = settings_of(item)
+    settings, jobs_asked = settings_of(item, asked=asked)
     scenario = scenario_of(item)
     token = item.config.getoption("effactor_replay")
     if token is not None:
         _replay(item, scenario, str(token), settings, finding)
         return
-    test = name_of(item)
-    with _quiet(item):
+    test, has_passed = name_of(item), False
+    with _quiet(item), nullcontext() if asked else _without_remains(item):
         for entry in _kept(item, test, finding):
             failure = _again(scenario, entry, settings, finding, f"{item.path.name}::{test}")
             if failure is not None:
                 break
         else:
             failure = _explore(item, scenario, settings, finding, jobs_asked=jobs_asked)
-    if failure is None:
-        return
-    is_finding = _is_finding(failure.error)
-    why = "" if asked or not is_finding else _not_simulated(failure)
-    if why:
-        finding.notes.append(
-            f"{item.nodeid}: not explored, but run outside of the simulator: {why}"
-        )
-        _run_live(item)
-        return
-    if is_finding and not item.get_closest_marker("xfail"):
-        finding.failed.append(Entry(failure.token, test, _said(failure.error)))
-    _fail(item, scenario, failure, settings, finding)
+        if not asked and failure is not None and isinstance(failure.error, NonDeterminism):
+            has_passed = True
+            finding.reason, finding.detail = "the test is not deterministic", failure.error.likely
+            if failure.error.__cause__ is None:  # random schedules need no equal runs
+                settings |= {"strategy": "random", "audit": 0}
+                failure = _explore(item, scenario, settings, finding, jobs_asked=jobs_asked)
+        if not asked and failure is not None:
+            if isinstance(failure.error, NonDeterminism):  # of two equal schedules, one failed
+                failure = replace(failure, error=failure.error.__cause__ or failure.error)
+            has_passed = (has_passed or failure.schedule > 1) and not getattr(
+                failure, "refused", ()
+            )
+            if why := _no_finding(scenario, failure, settings, has_passed=has_passed):
+                finding.counted, (finding.reason, finding.detail) = "not explored", why
+                failure = None
+    if failure is not None:
+        finding.counted = "explored"
+        if _is_finding(failure.error) and not item.get_closest_marker("xfail"):
+            finding.failed.append(Entry(failure.token, test, _said(failure.error)))
+        _fail(item, scenario, failure, settings, finding)
+    elif finding.counted == "not explored" and not has_passed:
+        _set_up_live(item)
+        item.runtest()
 
 
-def _not_simulated(failure: Failure) -> str:
-    """Say why a failure is none of an order of events, and perhaps one of the simulator alone.
+def _no_finding(
+    scenario: TestScenario, failure: Failure, settings: dict[str, Any], *, has_passed: bool
+) -> tuple[str, str] | None:
+    """Say why a failure may be one of the simulator alone.
 
     Returns:
-        The reason; empty if the failure is to be told.
+        The reason and its detail; None if the failure is to be reported.
     """
     error: BaseException | None = failure.error
+    said = _said(failure.error)
     while error is not None:
         if isinstance(error, EscapedEffect):
-            return f"{error.call} at {error.site}"
-        # asyncio says so of what a fixture of wider scope has made in a live loop.
-        if "different event loop" in str(error) or "different loop" in str(error):
-            return _said(error)
+            return "a call cannot be simulated", f"{error.call} at {error.site}"
         error = error.__cause__ or error.__context__
-    if failure.deviations or failure.faults or isinstance(failure.error, EffactorError):
-        return ""
-    return f"it also fails in the default order of asyncio: {_said(failure.error)}"
+    if not _is_finding(failure.error):
+        return "the test skips itself, or expects to fail", said
+    if failure.refused:
+        return "nothing in the simulation listens at an address", said
+    steps = settings.get("max_steps", MAX_STEPS)
+    reason = "the test fails when it runs again" if has_passed else "the default order fails"
+    if isinstance(failure.error, Livelock):  # it is one only if other runs are much shorter
+        steps, reason = max(1, steps // 10), "the test has too many steps"
+    default = replace(decode(failure.token, None), script=Script(), failed=False)
+    for more in range(_CONTROLS):
+        token = replace(default, seed=settings.get("seed", 0) + more).encode()
+        control = partial(replay, scenario, token, mode="guided", max_steps=steps)
+        if (run := control()).ok and control().ok:
+            return None
+        if more and not (has_passed or run.recorded.drew):
+            break
+    return reason, said
 
 
-def _run_live(item: pytest.Function) -> None:
-    """Run a test as pytest does without this plugin."""
-    vars(item).pop("setup")
-    vars(item).pop("runtest")
-    renew(item)
+def _set_up_live(item: pytest.Function) -> None:
+    """Set a test up as pytest does without this plugin."""
+    del vars(item)["setup"], vars(item)["runtest"]
+    # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
+    item.fixturenames = list(item.fixturenames)
     item.setup()
-    item.runtest()
 
 
 def _kept(item: pytest.Function, test: str, finding: Finding) -> list[Entry]:
@@ -167,6 +215,7 @@ def _explore(
             progress.end()
     if verdict is None:
         pytest.fail(why, pytrace=False)
+    finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
     finding.notes += [
         f"{item.nodeid}: {name!r} is undecided in {count:,} of {verdict.runs:,} schedules"
         for name, count in verdict.unknown.items()
@@ -182,7 +231,7 @@ def _explore(
         missed = failure.error
         if not isinstance(missed, Violation) or missed.kind not in _SUITE_WIDE:
             return failure
-    finding.hits = dict(verdict.hits)
+    finding.hits, finding.out_of_reach = dict(verdict.hits), dict(verdict.out_of_reach)
     return None
 
 
@@ -353,17 +402,32 @@ def _quiet(item: pytest.Function) -> Generator[None]:
 
     A test that looks at its own log gets it, of one schedule at a time.
     """
-    level = logging.root.manager.disable
-    if "caplog" not in item.fixturenames:
-        logging.disable(sys.maxsize)
+    reported = item.config.pluginmanager.get_plugin("logging-plugin")
+    caplog = reported.caplog_handler if reported and "caplog" in item.fixturenames else None
+    root = logging.root
+    writers = [h for h in root.handlers if isinstance(h, logging.StreamHandler) and h is not caplog]
+    nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
+    root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
     try:
         with redirect_stdout(_Nowhere()):
             yield
     finally:
-        logging.disable(level)
-        reported = item.config.pluginmanager.get_plugin("logging-plugin")
-        if reported is not None:
-            reported.report_handler.reset()
+        root.handlers = [*writers, *(each for each in root.handlers if each is not nowhere)]
+        if caplog is not None:
+            caplog.clear()
+
+
+@contextmanager
+def _without_remains(item: pytest.Function) -> Generator[None]:
+    """Collect the sockets and coroutines of runs that were cut short, without their warnings."""
+    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    try:
+        with warnings.catch_warnings(record=True):
+            yield
+            renew(item)
+            gc.collect()
+    finally:
+        sys.unraisablehook = hook
 
 
 class _Nowhere(StringIO):

@@ -12,12 +12,13 @@ import importlib.util
 import inspect
 import shutil
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from inspect import isasyncgenfunction, iscoroutinefunction
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
 from _pytest.fixtures import resolve_fixture_function
+from _pytest.skipping import xfailed_key
 from _pytest.unittest import TestCaseFunction
 from typing_extensions import override
 
@@ -53,6 +54,30 @@ def make_shared(item: Any) -> None:
         # This folder is emptied for each schedule instead, to have the same name always.
         if name not in anew or name == "tmp_path":
             item._request.getfixturevalue(name)
+
+
+def needs_own_loop(item: Any, *, asked: bool) -> str:
+    """Say why a test must not even be tried on the simulated loop; empty if it may."""
+    backend: Any = "asyncio"
+    if "anyio_backend" in item.fixturenames:
+        backend = item._request.getfixturevalue("anyio_backend")
+    name, options = (backend, dict[str, Any]()) if isinstance(backend, str) else backend
+    if "sim" not in item.fixturenames and (name == "trio" or item.get_closest_marker("trio")):
+        return "the test is for trio"
+    if asked:
+        return ""
+    parameters = item.name.partition("[")[2]
+    if options.get("use_uvloop") or options.get("loop_factory") or "uvloop" in parameters:
+        return "the test is for another event loop"
+    # What such a fixture has made belongs to a real loop. A try could break it for later tests.
+    for *_, fixture in item._fixtureinfo.name2fixturedefs.values():
+        if fixture.scope != "function" and _is_async(inspect.unwrap(fixture.func)):
+            return "an async fixture is shared with other tests"
+    return "the test is expected to fail" if item.stash.get(xfailed_key, None) else ""
+
+
+def _is_async(function: object) -> bool:
+    return iscoroutinefunction(function) or isasyncgenfunction(function)
 
 
 def renew(item: Any) -> None:
@@ -109,7 +134,7 @@ class AsyncFixtures:
         """Make the fixture's function a synchronous one meanwhile."""
         function = fixturedef.func
         sim = request.node.stash.get(SIM, None)
-        if sim is None or not (iscoroutinefunction(function) or isasyncgenfunction(function)):
+        if sim is None or not _is_async(function):
             return (yield)
         fixturedef.func = _synchronous(resolve_fixture_function(fixturedef, request), sim)
         try:
@@ -177,11 +202,16 @@ def run_test_case(item: Any, sim: Simulation) -> None:
     case = item.instance
     vars(case)["_setupAsyncioRunner"] = lambda: setattr(case, "_asyncioRunner", _Runner(sim))
     vars(case)["_tearDownAsyncioRunner"] = lambda: None
+    vars(case)["subTest"] = _no_subtest
     TestCaseFunction.runtest(item)
     # unittest raises nothing: it tells pytest's item.
-    told, item._excinfo = item._excinfo, None
-    if told:
+    if told := vars(item).pop("_excinfo", None):
         raise told[0].value
+
+
+def _no_subtest(*_message: object, **_parameters: object) -> nullcontext[None]:
+    """Let a subtest's error end the run. Otherwise pytest reports it, for each schedule."""
+    return nullcontext()
 
 
 TestScenario: TypeAlias = "WithFixtures | Plain"
@@ -210,6 +240,8 @@ class WithFixtures:
             for value in item.funcargs.values():
                 if isinstance(value, pytest.LogCaptureFixture):
                     value.clear()  # what other schedules have logged is not this one's
+                elif type(value).__name__.lower() == "subtests":  # of pytest or pytest-subtests
+                    value.test = _no_subtest
             names = item._fixtureinfo.argnames
             value = item.obj(**{name: item.funcargs[name] for name in names})
             return sim.run_coroutine(value) if inspect.iscoroutine(value) else value

@@ -5,19 +5,23 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor_interpreters.testing.regressions import Entry, as_data, from_data
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Mapping
+    from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 
 
-@dataclass(slots=True)
+_TIMERS: Final = 3  # that the summary names
+
+
+@dataclass
 class Finding:
     """What the exploration of one test found.
 
@@ -27,6 +31,10 @@ class Finding:
         failed: Tokens to keep.
         fixed: Kept tokens that do not fail any more.
         story: The failure in one screen; empty if there was none.
+        counted: How the session counts the test; empty for not at all.
+        reason: Why it was not explored, or not fully, in the same words for all such tests.
+        detail: What that was in this test.
+        out_of_reach: As in `Verdict`.
     """
 
     hits: dict[str, int] = field(default_factory=dict[str, int])
@@ -34,22 +42,53 @@ class Finding:
     failed: list[Entry] = field(default_factory=list[Entry])
     fixed: list[Entry] = field(default_factory=list[Entry])
     story: str = ""
+    counted: Literal["", "explored", "with only one schedule", "not explored"] = ""
+    reason: str = ""
+    detail: str = ""
+    out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
 
     def as_data(self) -> dict[str, Any]:
         """Put it into what a report can carry from one process to another."""
-        return {
-            "hits": self.hits,
-            "notes": self.notes,
-            "failed": as_data(self.failed),
-            "fixed": as_data(self.fixed),
-        }
+        return vars(self) | {"failed": as_data(self.failed), "fixed": as_data(self.fixed)}
 
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
     """Take a finding out of a report."""
-    return Finding(
-        dict(data["hits"]), list(data["notes"]), from_data(data["failed"]), from_data(data["fixed"])
-    )
+    entries: dict[str, Any] = {name: from_data(data[name]) for name in ("failed", "fixed")}
+    return Finding(**{**data, **entries})
+
+
+def counted(findings: Mapping[str, Finding], examples: int | None) -> Iterator[str]:
+    """Say how many tests were explored, and why the others were not.
+
+    Args:
+        findings: By the name of the test.
+        examples: How many tests to name for each reason; None for all.
+    """
+    total = Counter(finding.counted for finding in findings.values())
+    line = f"tests: {total['explored']:,} explored"
+    others = "with only one schedule", "not explored"
+    yield ", ".join([line, *(f"{total[kind]:,} {kind}" for kind in others if total[kind])])
+    groups: dict[str, list[str]] = {}
+    for test, finding in sorted(findings.items()):
+        if finding.reason:
+            line = f"  {test}: {finding.detail}".removesuffix(": ")
+            groups.setdefault(f"{finding.counted}: {finding.reason}", []).append(line)
+    for heading, lines in sorted(groups.items(), key=lambda group: -len(group[1])):
+        shown = lines[:examples]
+        yield f"{len(lines):,} {heading}{'' if shown == lines else ' (-v lists all)'}"
+        yield from shown
+
+
+def out_of_reach(findings: Iterable[Finding]) -> Iterator[str]:
+    """Name the shortest timers that no schedule of their test reached, in one line."""
+    timers = sorted((delay, name) for each in findings for name, delay in each.out_of_reach.items())
+    if names := list(dict.fromkeys(name for _, name in timers)):
+        more = f" and {len(names) - _TIMERS:,} more" if len(names) > _TIMERS else ""
+        yield (
+            f"timers out of reach: {', '.join(names[:_TIMERS])}{more}; max_delay={timers[0][0]} "
+            "reaches the shortest (--effactor-max-delay)"
+        )
 
 
 _counts: ContextVar[dict[str, int] | None] = ContextVar("effactor_hits", default=None)

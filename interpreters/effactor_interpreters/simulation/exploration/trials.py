@@ -167,9 +167,17 @@ def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism
     """Run a schedule again and compare.
 
     Returns:
-        What differs first; None if nothing does.
+        What differs first; None if nothing does. If only the second run fails, its error is the
+        cause.
     """
     second = again()
+    found = _difference(first, second)
+    if found is not None and first.error is None and not isinstance(second.error, NonDeterminism):
+        found.__cause__ = second.error
+    return found
+
+
+def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
     one, two = first.trace.records, second.trace.records
     for index, (a, b) in enumerate(zip(one, two, strict=False)):
         if _text(a) != _text(b):
