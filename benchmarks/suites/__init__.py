@@ -1,0 +1,1 @@
+"""The tests of published libraries under `pytest --explore`: `python -m benchmarks.suites`."""
