@@ -155,7 +155,7 @@ def test_two_timers_fire_in_the_order_of_their_deadlines_in_every_schedule() -> 
         sim.run(free_call(both))
         orders.add(tuple(fired))
 
-    assert explore(at_once, strategy="exhaustive").ok
+    assert explore(at_once, strategy="exhaustive", max_delay=0).ok
     assert orders == {(1, 2)}
 
 

@@ -150,8 +150,10 @@ class Options:
     def now(self, *, timers: bool = True) -> list[Event]:
         """List what may happen next, in the default order."""
         world = self._world
-        if self._max_delay and world.rounds.is_fair and len(world.pending()) > 1:
-            self.left_out["delays while the run settles"] = None
+        if world.rounds.is_fair and self._max_delay and len(world.pending()) > 1:
+            reach = world.nanoseconds + self._max_delay - self.delayed
+            if any(timer.when <= reach for timer in world.timers.pending()):
+                self.left_out["delays while the run settles"] = None
         faults = None if world.injector is None else world.injector.state
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
         wake_ups = world.wake_ups
