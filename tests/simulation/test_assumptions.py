@@ -262,7 +262,7 @@ def test_a_sleep_of_the_test_function_overtakes_nothing_and_is_on_time(
 ) -> None:
     async def scenario() -> None:
         short, long = asyncio.create_task(slow(0.001)), asyncio.create_task(slow(0.1))
-        await sleep(0.002)
+        await sleep(0.002 if order == "asyncio" else 0.012)  # else it has the jitter of any sleep
         assert short.done()
         assert not long.done()
         await long

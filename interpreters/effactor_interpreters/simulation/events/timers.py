@@ -2,8 +2,8 @@
 
 A sleep of asyncio stands for work outside, whose exact duration is unknown. So sleeps that would
 end close together may end in any order (the jitter), and within `max_delay` any timer may end
-before them. All other timers are on time. So is a pause, a sleep in the test function itself: it
-waits for work, and would be a false alarm if it ended before that.
+before them. All other timers are on time. So is a pause, a sleep in the test function itself,
+beyond the jitter: it waits for work, and would be a false alarm if it ended before that.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ class VirtualTimer:
             return False
         if exact and not (self.is_work and other.is_work):
             return self < other
-        return (self.latest if other.is_work else self.when) < other.when
+        return (self.latest if other.latest > other.when else self.when) < other.when
 
     def __lt__(self, other: VirtualTimer) -> bool:
         return (self.when, self.seq) < (other.when, other.seq)

@@ -360,8 +360,8 @@ def explore(
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
         lossy: Whether any message may be lost, in addition to *faults*.
         duplicating: Whether any message may be delivered twice, in addition to *faults*.
-        jitter: Sleeps of asyncio may end in any order if their ends differ by less than 10 ms, or
-            by less than this fraction of their time. 0 keeps the exact order.
+        jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
+            by at most this fraction of their time. 0 keeps the exact order.
         max_steps: Number of steps after which a run counts as a livelock.
         jobs: Number of parallel processes. It does not change the result. More than one needs a
             scenario that can be pickled, such as a function at the top level of a module, and a

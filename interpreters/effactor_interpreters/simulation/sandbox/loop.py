@@ -428,7 +428,7 @@ class SimulatedLoop(NetworkLoop):
             timer.is_work = not timer.is_pause
             jitter = self._world.conditions.jitter
             if jitter and not (timer.is_pause and self._exact):
-                timer.latest += max(SOON, round(delay * jitter * SECOND)) - 1
+                timer.latest += max(SOON, round(delay * jitter * SECOND))
         return handle
 
     def _test_sleeps(self) -> bool:

@@ -399,8 +399,8 @@ def simulate(
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
         lossy: Whether any message may be lost, in addition to *faults*.
         duplicating: Whether any message may be delivered twice, in addition to *faults*.
-        jitter: Sleeps of asyncio may end in any order if their ends differ by less than 10 ms, or
-            by less than this fraction of their time. 0 keeps the exact order.
+        jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
+            by at most this fraction of their time. 0 keeps the exact order.
 
     Returns:
         The run. `Run.error` is the exception of the scenario; it is not raised here.

@@ -221,7 +221,9 @@ class Options:
         jitter = min(timer.latest for timer in due) if len(due) > 1 else due[0].latest
         found: list[Firing] = []
         for timer in due:
-            on_time = not busy and timer.when <= (jitter if timer.is_work else due[0].when)
+            on_time = not busy and timer.when <= (
+                jitter if timer.latest > timer.when else due[0].when
+            )
             delay = 0 if on_time else max(0, timer.when - start)
             waits = timer.is_pause and busy and (delay or not self._exact)
             if timer.when > until or delay > left or waits:
