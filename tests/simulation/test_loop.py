@@ -59,7 +59,8 @@ async def tasks_of_constructors() -> Any:
         await asyncio.create_task(asyncio.sleep(0.001))
 
     loop = asyncio.get_running_loop()
-    for kind in (asyncio.Task, Task, OwnTask, asyncio.tasks.Task):
+    kinds: list[Any] = [asyncio.Task, Task, OwnTask, asyncio.tasks.Task]
+    for kind in kinds:
         for options in EAGER:
             done = asyncio.Event()
             task = kind(job(done), loop=loop, **options)
@@ -72,8 +73,8 @@ async def tasks_of_constructors() -> Any:
 @probe
 async def classes() -> Any:
     loop = asyncio.get_running_loop()
-    made = [loop.create_future(), asyncio.Future[int](), OwnFuture(), asyncio.gather(nothing())]
-    made += [asyncio.create_task(nothing()), OwnTask(nothing())]
+    made: list[Any] = [loop.create_future(), asyncio.Future[int](), OwnFuture()]
+    made += [asyncio.gather(nothing()), asyncio.create_task(nothing()), OwnTask(nothing())]
     made += [loop.call_soon(int), loop.call_later(1, int), loop.call_at(loop.time(), int), loop]
     kinds = (asyncio.Future, asyncio.Task, OwnTask, asyncio.Handle, asyncio.TimerHandle)
     await asyncio.sleep(0.001)

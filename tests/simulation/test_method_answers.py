@@ -23,7 +23,7 @@ class Inherits(Payments):
 
 
 class Overrides(Payments):
-    async def charge(self, amount: int) -> str:  # pyright: ignore[reportImplicitOverride]
+    async def charge(self, amount: int) -> str:
         return "real"
 
 

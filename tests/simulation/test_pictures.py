@@ -84,3 +84,46 @@ def test_tasks_with_one_name_for_people_are_told_apart() -> None:
 def test_events_with_the_same_words_are_told_apart() -> None:
     said = r"(a timer .* fired) \(the second of two\) before \1 \(the first\)"
     assert re.search(said, str(explore(two_timers)))
+
+
+def test_tasks_of_a_library_are_named_after_the_function_of_the_user_that_they_run() -> None:
+    ended: list[int] = []
+
+    async def checkout(number: int) -> None:
+        await asyncio.sleep(0.05)
+        ended.append(number)
+
+    async def scenario() -> None:
+        ended.clear()
+        first, second = (asyncio.wait_for(checkout(number), None) for number in (1, 2))
+        name = "asyncio.tasks.wait_for"  # as anyio names its own
+        await asyncio.gather(asyncio.create_task(first, name=name), second)
+        assert ended == [1, 2]
+
+    report = str(explore(scenario, order="asyncio"))
+    assert "in checkout#2 ended before the sleep of 0.05 s in checkout#1 ended" in report
+
+
+def test_of_much_traffic_the_packets_are_drawn_where_they_were_sent() -> None:
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while data := await reader.read(99):
+            writer.write(data)
+        writer.close()
+
+    async def client() -> None:
+        reader, writer = await asyncio.open_connection("127.0.0.1", 80)
+        for size in range(2, 13):
+            writer.write(b"x" * size)
+            await reader.read(99)
+        raise ValueError
+
+    async def scenario() -> None:
+        async with await asyncio.start_server(serve, "127.0.0.1", 80):
+            await asyncio.gather(client())
+
+    failure = explore(scenario, 1).failure
+    assert failure is not None
+    report = failure.explain(200)
+    assert headings(report) == ["client#1", "serve#1"]
+    assert "* 12 bytes from 127.0.0.1:80 arrived" in report
+    assert "could write" not in report

@@ -64,16 +64,9 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one."""
-    is_same = (record.kind, record.source, record.target) == (
-        other.kind,
-        other.source,
-        other.target,
-    )
-    if is_same and record.kind == "io":
-        return f"{record.subject}, not {other.subject}"
-    if is_same:
-        is_alike = brief(record.subject) == brief(other.subject)
-        return f"{_happening(record)}, not {'the other one' if is_alike else brief(other.subject)}"
+    if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
+        this, that = map(str if record.kind == "io" else brief, (record.subject, other.subject))
+        return f"{_happening(record)}, not {'the other one' if this == that else that}"
     return f"{_happening(record)} before {_happening(other)}"
 
 

@@ -57,6 +57,7 @@ from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT, VirtualTimer
+from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users
 from effactor_interpreters.simulation.sandbox.network import NetworkLoop
 
@@ -107,7 +108,7 @@ class Callback(asyncio.Handle):
         """What it calls."""
         return self._callback
 
-    def get_context(self) -> Context:  # pyright: ignore[reportImplicitOverride] - only from 3.12
+    def get_context(self) -> Context:
         """Return the context it runs in."""
         return self._context
 
@@ -219,7 +220,8 @@ def _end(task: Any) -> None:
 
 def stand_in(patches: Patches) -> None:
     """Let all tasks and futures hash by a number, also those of constructors and of subclasses."""
-    for kind in (*Future.__subclasses__(), *Task.__subclasses__()):
+    kinds: list[Any] = [*Future.__subclasses__(), *Task.__subclasses__()]
+    for kind in kinds:
         if kind is not Task and kind.__hash__ is object.__hash__:
             patches.put(kind, "__hash__", _number)
     patches.put(asyncio, "Future", SimulatedFuture)
@@ -258,10 +260,11 @@ class SimulatedLoop(NetworkLoop):
         self._tasks: list[ref[SimulatedTask[Any]]] = []  # weak, as asyncio's own
         self._died: list[tuple[str, BaseException]] = []
         self._names: dict[str, int] = {}  # how many tasks have each
+        self._of_libraries: dict[str, str] = {}  # by path, see `_look_for_user`
         self._closed = False
         self._numbers = 0
 
-    def __del__(self) -> None:  # pyright: ignore[reportImplicitOverride]
+    def __del__(self) -> None:
         """Do not warn, as asyncio does of a loop that was not closed: it holds no resource."""
 
     # ------------------------------------------------------------ the world's side
@@ -337,6 +340,7 @@ class SimulatedLoop(NetworkLoop):
             maker, owner = self.path_of(creator), creator.effactor_owner
         else:
             maker = owner = self._world.sender()
+        is_own = bool(path)
         path = path or f"/{self._name(coro, '' if maker == SCENARIO else maker)}"
         task.effactor_path, task.effactor_owner, task.effactor_maker = path, owner, maker
         self._tasks.append(ref(task))
@@ -344,10 +348,24 @@ class SimulatedLoop(NetworkLoop):
             # A task that a library has made for itself: people see who called the library.
             names = self._world.clients.names
             names[path] = names.get(maker, maker)
+            if not is_own:
+                self._of_libraries[path] = ""
         return f"Task-{len(self._tasks)}"
+
+    def _look_for_user(self, task: Any) -> None:
+        """Learn in which function of the user's a task of a library waits, such as an endpoint."""
+        if self._of_libraries.get(task.effactor_path) == "":
+            codes = (frame.f_code for frame in frames_of(task.get_coro()))
+            names = (code.co_name for code in codes if is_users(code.co_filename))
+            self._of_libraries[task.effactor_path] = next(names, "")
 
     def shut(self) -> None:
         """End the tasks that are left, without running what they wait for."""
+        for task in self.unfinished():
+            self._look_for_user(task)
+        for path, function in self._of_libraries.items():
+            if function:  # only now, so that they are numbered in the order in which they were made
+                self._world.clients.call(path, function)
         self._died = self.died()  # a task that only these tasks hold ends with them
         self._closed = True
         self.ready.clear()
@@ -388,6 +406,8 @@ class SimulatedLoop(NetworkLoop):
         if issubclass(type(who), Task) and getattr(function, "__name__", "") in _STEPS:
             work: Any = None if args else who.get_coro()  # else it has waited for a future
             path = self.path_of(who)
+            if path in self._of_libraries:
+                self._look_for_user(who)
             maker, who.effactor_maker = who.effactor_maker, ""
             world.goes_on_later(handle, path, who.effactor_owner, work, maker)
         elif isinstance(who, Cell) and function.__name__ != "cancel":
@@ -397,7 +417,7 @@ class SimulatedLoop(NetworkLoop):
         else:
             while isinstance(function, partial):
                 function = function.func
-            file = getattr(getattr(function, "__code__", None), "co_filename", "")
+            file = str(getattr(getattr(function, "__code__", None), "co_filename", ""))
             if file in _OF_ASYNCIO and not self._exact:
                 self.ready.append(handle)
             elif file.startswith(OWN_FOLDERS):
@@ -479,7 +499,7 @@ class SimulatedLoop(NetworkLoop):
         self,
         coro: Coroutine[Any, Any, T] | Generator[Any, None, T],
         *,
-        name: str | None = None,
+        name: Any = None,
         **options: Any,
     ) -> asyncio.Task[T]:
         caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
@@ -493,7 +513,11 @@ class SimulatedLoop(NetworkLoop):
             task = super().create_task(coro, **options, **({} if name is None else {"name": name}))
         if name is None and file in _OF_ASYNCIO:
             name = caller.f_locals.get("name")  # Python before 3.13 tells it later
-        if name is not None:  # it may hold an address, or a count: it is for people alone
+        # A name may hold an address, or a count: it is for people alone. anyio gives its own tasks
+        # that of their function, with its module.
+        module = sys.modules.get(str(name).partition(".")[0]) if "." in str(name) else None
+        if name is not None and is_users(getattr(module, "__file__", None) or ""):
+            self._of_libraries.pop(self.path_of(task), None)
             self._world.clients.call(self.path_of(task), str(name))
         return task
 
