@@ -202,7 +202,7 @@ async def unix_sockets() -> Any:
             reader, writer = await asyncio.open_unix_connection(path)
             writer.write(b"a")
             writer.write_eof()
-            found = [await reader.read(), path.is_socket(), writer.get_extra_info("sockname")]
+            found = [await reader.read(), path.is_socket(), writer.get_extra_info("sockname")]  # noqa: ASYNC240
             writer.close()
     one, other = socket.socketpair()
     with one:
@@ -232,7 +232,7 @@ async def with_anyio() -> Any:
 
     async with await anyio.create_tcp_listener(local_host=HOST) as listener:
         serving = asyncio.create_task(listener.serve(serve))
-        port = listener.extra(anyio.abc.SocketAttribute.local_port)
+        port = listener.extra(anyio.abc.SocketAttribute.local_port)  # noqa: S610
         async with await anyio.connect_tcp("localhost", port) as stream:
             await stream.send(b"x")
             found = [data async for data in stream]

@@ -62,13 +62,13 @@ _STDLIB: Final = sysconfig.get_paths()["stdlib"]
 _SOCKET_METHODS: Final = (
     *("connect", "connect_ex", "bind", "listen", "accept"),
     *("send", "sendall", "sendto", "sendmsg", "recv", "recvfrom", "recvmsg"),
-    *("recv_into", "recvfrom_into", "recvmsg_into", "sendfile", "dup", "detach"),
+    *("recv_into", "recvfrom_into", "recvmsg_into", "sendfile", "dup", "detach", "get_inheritable"),
 )
 _PROCESSES: Final = (
     *("system", "fork", "forkpty", "posix_spawn", "posix_spawnp"),
     *("execv", "execve", "_exit", "kill", "killpg"),
 )
-_NAME_SERVICE: Final = ("gethostbyname_ex", "gethostbyaddr", "getfqdn")
+_SOCKET_FUNCTIONS: Final = ("gethostbyname_ex", "gethostbyaddr", "getfqdn", "fromfd")
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
 
@@ -312,7 +312,7 @@ def _install(patches: Patches) -> None:
 
     for name in _SOCKET_METHODS:
         refuse(socket.socket, name)
-    for name in _NAME_SERVICE:
+    for name in _SOCKET_FUNCTIONS:
         refuse(socket, name)
     for name in _PROCESSES:
         if hasattr(os, name):

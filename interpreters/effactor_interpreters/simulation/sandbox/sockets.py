@@ -23,7 +23,7 @@ Rejected:
 """
 
 # The ends of a connection change each other, and nearly all methods are those of `socket`.
-# ruff: noqa: SLF001, D102, FBT001
+# ruff: noqa: SLF001, A002, D102, FBT001
 # mypy: disable-error-code="explicit-override"
 # pyright: reportImplicitOverride=false, reportPrivateUsage=false
 
@@ -324,7 +324,7 @@ class MemorySocket(socket.socket):
         if not 0 <= port < _PORTS.stop:
             raise OverflowError("port must be 0-65535.")
         host = host.removeprefix(_MAPPED) or _ANY[self.family]
-        if host.strip("0123456789."):
+        if self.family == AF_INET or host.strip("0123456789."):
             host = _socket.getaddrinfo(host, port, self.family)[0][4][0]
         if self.family == AF_INET:
             return (host, port)
