@@ -94,7 +94,7 @@ _private = [
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [
-    *("World", "SimulatedWorld", "TimeMode", "Kind", "Mode", "Unknown", "Outcome", "Partition"),
+    *("World", "SimulatedWorld", "TaskOrder", "Kind", "Mode", "Unknown", "Outcome", "Partition"),
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
