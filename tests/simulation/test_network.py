@@ -352,6 +352,24 @@ def test_packets_are_late_by_at_most_max_delay(timeout: float, fires: bool) -> N
     assert explore(scenario, schedules=50).ok != fires
 
 
+def test_in_any_order_a_task_that_data_wakes_precedes_the_next_read() -> None:
+    async def greet(_: Reader, writer: Writer) -> None:
+        writer.write(b"x")
+        writer.close()
+
+    async def scenario() -> None:
+        one, other = socket.socketpair()
+        reader, writer = await asyncio.open_connection(sock=one)
+        others = [asyncio.create_task(asyncio.sleep(0)) for _ in range(2)]
+        others.append(asyncio.create_task(greet(*await asyncio.open_connection(sock=other))))
+        assert await reader.read(1) == b"x"
+        assert not reader.at_eof()
+        writer.close()
+
+    verdict = explore(scenario, schedules=100)
+    assert verdict.ok, str(verdict)
+
+
 def test_a_late_close_is_not_seen_by_select() -> None:
     async def scenario() -> None:
         one, other = pair()

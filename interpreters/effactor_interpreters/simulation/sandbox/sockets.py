@@ -273,7 +273,6 @@ class MemorySocket(socket.socket):
         self._touch()
         packet.words, packet.size = self._words(), self._in_flight  # more may have been sent
         self._in_flight -= _CUTS[packet.cut](self._in_flight)
-        self._is_expecting = False
         if packet.cut:
             self._network.splits -= 1
             self._sent_at = -1
@@ -282,9 +281,12 @@ class MemorySocket(socket.socket):
         self._network.world.loop().call_soon(self._notify, self._watchers())
 
     def _notify(self, handles: list[Any]) -> None:
+        self._is_expecting = False  # not before: the tasks that one read wakes precede the next
         for handle in handles:
             if not handle.cancelled():
                 handle._run()
+        if self._news:
+            self.poll()
         # After the callbacks that they have queued, which often remove the reader or writer.
         self._network.world.loop().call_soon(self.poll)
 
