@@ -64,9 +64,11 @@ async def drops_a_result() -> None:
         assert not task.cancelled()
 
 
-@pytest.mark.parametrize("strategy", ["random", "dpor"])
-def test_a_cancellation_after_the_result_is_shrunk_shown_and_replayed(strategy: str) -> None:
-    failure = explore(drops_a_result, strategy=strategy).failure
+@pytest.mark.parametrize(
+    "options", [{"strategy": "random"}, {"strategy": "dpor"}, {"order": "asyncio", "max_delay": 0}]
+)
+def test_a_cancellation_after_the_result_is_shrunk_shown_and_replayed(options: Any) -> None:
+    failure = explore(drops_a_result, **options).failure
     assert failure is not None
     line = inspect.getsourcelines(drops_a_result)[1] + 4
     said = f"receive#1 was cancelled at test_cancel_anywhere.py:{line}"

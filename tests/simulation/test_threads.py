@@ -221,7 +221,8 @@ WAITS: dict[str, Callable[[asyncio.AbstractEventLoop, Any], object]] = {
 def test_a_function_that_waits_cannot_be_simulated(name: str) -> None:
     async def scenario() -> None:
         held = threading.Lock()
-        with held, contextlib.suppress(EscapedEffect):
+        with contextlib.ExitStack() as stack, contextlib.suppress(EscapedEffect):
+            stack.enter_context(held)
             await anyio.to_thread.run_sync(WAITS[name], asyncio.get_running_loop(), held)
 
     is_refused(scenario)

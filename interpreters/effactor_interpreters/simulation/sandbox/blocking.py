@@ -40,6 +40,13 @@ class _LikeLock(type):
         return isinstance(instance, _RealLock) or super().__instancecheck__(instance)
 
 
+class _Chosen(property):
+    """A method that its getter chooses. `ExitStack` calls it through the class."""
+
+    def __call__(self, lock: Any, *args: Any) -> Any:
+        return self.__get__(lock)(*args)
+
+
 class Lock(metaclass=_LikeLock):
     """What `threading.Lock` makes in a simulation: a lock that knows if that holds it."""
 
@@ -81,13 +88,19 @@ class Lock(metaclass=_LikeLock):
         """Tell whether somebody holds it."""
         return self._lock.locked()
 
-    def __enter__(self) -> bool:
-        """Take it."""
-        return self.acquire()
+    # The real methods where possible: in ours, an exception of a signal would leave it locked.
+    @_Chosen
+    def __enter__(self) -> Any:
+        """What takes it."""
+        if self._lock.locked():
+            return self.acquire
+        self._is_ours = current_world() is not None
+        return self._lock.acquire
 
-    def __exit__(self, *_error: object) -> None:
-        """Give it back."""
-        self._lock.release()
+    @_Chosen
+    def __exit__(self) -> Any:
+        """What gives it back."""
+        return self._lock.__exit__
 
 
 def install(patches: Patches) -> None:

@@ -16,6 +16,7 @@ import inspect
 import linecache
 import multiprocessing.process
 import os
+import platform
 import random
 import re
 import selectors
@@ -329,13 +330,15 @@ def _install(patches: Patches) -> None:
     refuse(asyncio.BaseEventLoop, "run_until_complete", advice=AWAIT_IT)
     threads.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.
-    machinery, name = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"
-    patches.put(machinery, name, partial(_load, patches, getattr(machinery, name)))
+    loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"
+    # The name of the processor: `platform` starts a process for it, the first time alone.
+    for owner, name in (loads, (vars(platform)["_Processor"], "get")):
+        patches.put(owner, name, staticmethod(partial(_outside, patches, getattr(owner, name))))
     patches.put_names(_keeps_its_names)
 
 
-def _load(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
-    """Import a module outside of the simulation: later runs do not repeat what its code does."""
+def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
+    """Call outside of the simulation what only the first run calls, such as a module's code."""
     if current_world() is None:
         return real(*args, **kwargs)
     loop, state = asyncio._get_running_loop(), random.getstate()  # noqa: SLF001
@@ -343,12 +346,12 @@ def _load(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
         asyncio._set_running_loop(None)  # noqa: SLF001
         random.seed()
         try:
-            module = real(*args, **kwargs)
+            result = real(*args, **kwargs)
         finally:
             asyncio._set_running_loop(loop)  # noqa: SLF001
             random.setstate(state)
         patches.put_names(_keeps_its_names)
-    return module
+    return result
 
 
 _DEEP: Final = 1000

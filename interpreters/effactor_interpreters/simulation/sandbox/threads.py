@@ -18,6 +18,7 @@ Rejected:
 """
 
 # ruff: noqa: SLF001 - an executor has no public way to read its settings
+# pyright: reportPrivateUsage=false
 
 from __future__ import annotations
 
@@ -47,6 +48,13 @@ _ENDLESS: Final = 1000
 
 _DEFAULT_WORKERS: Final = 32
 """Of the loop's own executor: live, their number depends on the machine."""
+
+
+_LOOK: Final = 0.25
+"""Seconds of real time between two looks at a function that has not returned."""
+
+_blocked_at: Final = set[object]()
+"""Lines at which a function has blocked. A failing run is repeated, and need not wait as long."""
 
 
 class Threads:
@@ -161,9 +169,12 @@ class Threads:
         thread, jobs = self._workers[pool]
         with patches.moved_to(thread.ident):
             jobs.put((job, done))
-            while not done.wait(blocking.PATIENCE):
-                if not patches.is_suspended():  # an import may take longer
-                    frame = sys._current_frames()[thread.ident or 0]  # pyright: ignore[reportPrivateUsage]
+            left = blocking.PATIENCE
+            while not done.wait(_LOOK):
+                left -= 0 if patches.is_suspended() else _LOOK  # an import may take longer
+                frame = sys._current_frames()[thread.ident or 0]
+                if left < 0 or (frame.f_code, frame.f_lineno) in _blocked_at:
+                    _blocked_at.add((frame.f_code, frame.f_lineno))
                     call = f"a function that blocks its thread for {blocking.PATIENCE:g} s"
                     raise EscapedEffect(call, guard.line_of(frame), guard.WAITS)
 
