@@ -342,6 +342,9 @@ def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
     if current_world() is None:
         return real(*args, **kwargs)
     loop, state = asyncio._get_running_loop(), random.getstate()  # noqa: SLF001
+    task = None if loop is None else current_tasks.get(loop)
+    if task is not None:
+        del current_tasks[loop]  # from Python 3.14, no other loop could run a task beside it
     with moved_to(None):
         asyncio._set_running_loop(None)  # noqa: SLF001
         random.seed()
@@ -349,6 +352,8 @@ def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
             result = real(*args, **kwargs)
         finally:
             asyncio._set_running_loop(loop)  # noqa: SLF001
+            if task is not None:
+                current_tasks[loop] = task
             random.setstate(state)
         patches.put_names(_keeps_its_names)
     return result
