@@ -112,7 +112,7 @@ def test_of_much_traffic_the_packets_are_drawn_where_they_were_sent() -> None:
 
     async def client() -> None:
         reader, writer = await asyncio.open_connection("127.0.0.1", 80)
-        for size in range(2, 13):
+        for size in range(2, 12):
             writer.write(b"x" * size)
             await reader.read(99)
         raise ValueError
@@ -124,6 +124,5 @@ def test_of_much_traffic_the_packets_are_drawn_where_they_were_sent() -> None:
     failure = explore(scenario, 1).failure
     assert failure is not None
     report = failure.explain(200)
-    assert headings(report) == ["client#1", "serve#1"]
-    assert "* 12 bytes from 127.0.0.1:80 arrived" in report
-    assert "could write" not in report
+    there, back = (line.index("*") for line in report.splitlines() if "* 11 bytes" in line)
+    assert there < back

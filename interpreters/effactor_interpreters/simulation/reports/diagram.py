@@ -289,9 +289,6 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
         room: Most characters of a line; a remark may go beyond `DRAWN`, which is for no terminal.
     """
     events = [record for record in trace if record.kind in SHOWN or record.step in marks]
-    if len(events) > _ROWS:
-        pairs = zip([None, *events], events, strict=False)
-        events = [now for last, now in pairs if now.step in marks or not _says_little(now, last)]
     folded = fold(events, marks)
     near = _near(folded.records, marks)
     margin = max((len(time) + 1 for time in _clock(near).values()), default=0)  # for the clock
@@ -332,13 +329,6 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
         more = f" and {len(missing) - _NAMED} more" if len(missing) > _NAMED else ""
         lines.append(f"(not shown: {_cut(who, room - 30)}{more})")
     return lines
-
-
-def _says_little(record: TraceRecord, last: TraceRecord | None) -> bool:
-    """Tell whether it only says that a socket is ready, or that the one who was busy goes on."""
-    if record.kind == "io":
-        return str(record.subject).endswith(("could read", "could write"))
-    return record.kind == "wake" and last is not None and last.target == record.target
 
 
 def _headings(names: Sequence[str], width: int) -> tuple[list[str], list[str]]:
