@@ -131,7 +131,7 @@ def test_a_call_that_is_cancelled_before_it_began_never_runs() -> None:
 def test_a_pool_keeps_its_size_its_order_and_its_initializer() -> None:
     async def scenario() -> None:
         loop, local = asyncio.get_running_loop(), threading.local()
-        loop.set_default_executor(ThreadPoolExecutor(1, "db", setattr, (local, "log", [])))
+        loop.set_default_executor(ThreadPoolExecutor(1, "db", setattr, (local, "log", list[int]())))
 
         def work(number: int) -> list[int]:
             time.sleep(10)
@@ -206,14 +206,14 @@ def is_refused(scenario: Any) -> None:
 
 WAITS: dict[str, Callable[[asyncio.AbstractEventLoop, Any], object]] = {
     "coroutine": lambda loop, _: asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result(),
-    "anyio": lambda *_: anyio.from_thread.run_sync(int),
-    "event": lambda *_: threading.Event().wait(),
-    "timeout": lambda *_: threading.Event().wait(5),
+    "anyio": lambda _, __: anyio.from_thread.run_sync(int),
+    "event": lambda _, __: threading.Event().wait(),
+    "timeout": lambda _, __: threading.Event().wait(5),
     "lock": lambda _, held: held.acquire(),
-    "queue": lambda *_: queue.Queue[int]().get(),
-    "endless polling": lambda *_: polls(1e9),
-    "polling that gives up": lambda *_: polls(1),
-    "run": lambda *_: asyncio.run(asyncio.sleep(0)),
+    "queue": lambda _, __: queue.Queue[int]().get(),
+    "endless polling": lambda _, __: polls(1e9),
+    "polling that gives up": lambda _, __: polls(1),
+    "run": lambda _, __: asyncio.run(asyncio.sleep(0)),
 }
 
 

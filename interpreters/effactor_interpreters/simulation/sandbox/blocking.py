@@ -98,7 +98,7 @@ class Lock(metaclass=_LikeLock):
         return self._lock.acquire
 
     @_Chosen
-    def __exit__(self) -> Any:
+    def __exit__(self) -> Any:  # noqa: PLE0302, PYI036 - the getter of the method
         """What gives it back."""
         return self._lock.__exit__
 
