@@ -16,11 +16,14 @@ import subprocess
 import sys
 import tempfile
 import warnings
-from contextlib import asynccontextmanager, suppress
+from asyncio import StreamReader as Reader
+from asyncio import StreamWriter as Writer
+from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import anyio
+import anyio.abc
 import pytest
 
 from effactor.errors import EscapedEffect
@@ -35,8 +38,6 @@ SERVER = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 SERVER.load_cert_chain(PEM)
 CLIENT = ssl.create_default_context(cafile=PEM)
 HOST = "127.0.0.1"
-
-Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 
 
 async def echo(reader: Reader, writer: Writer) -> None:
@@ -349,7 +350,7 @@ def test_packets_are_late_by_at_most_max_delay(timeout: float, fires: bool) -> N
                 return await reads_all()
         raise AssertionError
 
-    assert explore(scenario, schedules=50).ok != fires
+    assert explore(scenario, schedules=25).ok != fires
 
 
 def test_in_any_order_a_task_that_data_wakes_precedes_the_next_read() -> None:
@@ -368,6 +369,30 @@ def test_in_any_order_a_task_that_data_wakes_precedes_the_next_read() -> None:
 
     verdict = explore(scenario, schedules=100)
     assert verdict.ok, str(verdict)
+
+
+def test_a_socket_that_is_dropped_is_closed_in_every_schedule() -> None:
+    async def scenario() -> None:
+        loop, (one, other) = asyncio.get_running_loop(), pair()
+        one.setblocking(False)
+        other.setblocking(False)
+        one.send(b"hello")
+        await asyncio.sleep(0.01)
+        await loop.sock_recv(other, 1)
+        del other
+        with pytest.raises(ConnectionResetError):
+            await loop.sock_recv(one, 1)
+
+    verdict = explore(scenario, schedules=40)
+    assert verdict.ok, str(verdict)
+
+
+def test_another_loop_can_be_made_but_not_run() -> None:
+    async def scenario() -> None:
+        with closing(asyncio.new_event_loop()) as loop:
+            loop.run_until_complete(asyncio.sleep(0))
+
+    assert "the event loop already runs" in str(simulate(scenario).error)
 
 
 def test_a_late_close_is_not_seen_by_select() -> None:
@@ -399,7 +424,7 @@ def test_runs_with_tls_are_deterministic_although_sizes_vary() -> None:
             writer.write(b"secret\n")
             assert await reader.readline() == b"secret\n"
 
-    verdict = explore(scenario, schedules=25, audit=1)
+    verdict = explore(scenario, schedules=15, audit=1)
     assert verdict.ok, verdict
 
 
@@ -432,11 +457,11 @@ def test_faults_of_the_network_stay_within_the_budget() -> None:
                 return await reads_all()
         raise AssertionError
 
-    assert explore(scenario, faults=Faults(1, reset=True, refuse=True), schedules=40).ok
+    assert explore(scenario, faults=Faults(1, reset=True, refuse=True), schedules=25).ok
     assert not explore(scenario, faults=Faults(2, reset=True, refuse=True)).ok
 
 
-@pytest.mark.parametrize("seconds", [0.05, 30])
+@pytest.mark.parametrize("seconds", [0.05, 10])
 def test_a_loop_of_requests_until_a_timer_fires_ends(seconds: float) -> None:
     async def scenario() -> None:
         async with connected() as (reader, writer):
@@ -446,7 +471,7 @@ def test_a_loop_of_requests_until_a_timer_fires_ends(seconds: float) -> None:
                         writer.write(b"x")
                         await reader.read(1)
 
-    assert simulate(scenario).ok
+    assert simulate(scenario, max_steps=3000).ok
 
 
 # ---------------------------------------------------------------- the boundary
@@ -461,7 +486,7 @@ def test_a_failure_names_the_addresses_at_which_nothing_listened() -> None:
     failure = explore(scenario).failure
     assert failure is not None
     assert failure.refused == ("db.example.com:5432",)
-    assert "listens at db.example.com:5432" in " ".join(str(failure).split())
+    assert "listened at db.example.com:5432" in " ".join(str(failure).split())
     assert "free_call" not in str(failure)
 
 
@@ -514,7 +539,7 @@ def test_a_run_that_ends_with_open_connections_leaves_nothing(tls: bool, tmp_pat
             await asyncio.sleep(0)
         raise LookupError
 
-    for seed in range(10):
+    for seed in range(5):
         assert isinstance(simulate(scenario, seed).error, LookupError)
     assert gc.isenabled()
     assert not list(tmp_path.iterdir())

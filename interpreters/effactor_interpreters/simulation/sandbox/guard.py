@@ -318,7 +318,7 @@ def _install(patches: Patches) -> None:
     for name in _PROCESSES:
         if hasattr(os, name):
             refuse(os, name)
-    refuse(selectors._PollLikeSelector, "register", "selector.register")  # type: ignore[attr-defined]  # noqa: SLF001  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType]
+    refuse(vars(selectors)["_PollLikeSelector"], "register", "selector.register")
     refuse(signal, "raise_signal")
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")

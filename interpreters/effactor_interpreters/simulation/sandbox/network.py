@@ -16,7 +16,8 @@ import os
 import select
 import selectors
 import socket
-from typing import Any, Final
+from asyncio.selector_events import BaseSelectorEventLoop
+from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from typing_extensions import override
@@ -24,6 +25,9 @@ from typing_extensions import override
 from effactor_interpreters.simulation.sandbox import sockets
 from effactor_interpreters.simulation.sandbox.guard import escape
 from effactor_interpreters.simulation.sandbox.patches import Patches, current_world, moved_to
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 _Socket: Final = socket.socket  # a test may replace the name
 _getaddrinfo: Final = _socket.getaddrinfo
@@ -48,7 +52,7 @@ class NetworkLoop(asyncio.SelectorEventLoop):
         return self.network
 
     _transports = property(lambda self: self._selector.transports)
-    _unix_server_sockets = property(lambda self: vars(self).setdefault("_unix_servers", {}))
+    _unix_server_sockets = property(lambda self: self._selector.unix_servers)
     # `os.sendfile` needs a real socket.
     _sock_sendfile_native = vars(asyncio.BaseEventLoop)["_sock_sendfile_fallback"]
 
@@ -94,9 +98,12 @@ def _name_of(network: sockets.Network, address: Any, flags: int) -> tuple[str, s
     return host if flags & socket.NI_NUMERICHOST else names.get(host, host), port
 
 
+def _host_of(network: sockets.Network, name: str) -> Any:
+    return _lookup(network, name, 0, socket.AF_INET)[0][4][0]
+
+
 def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
-    one, other = (_Socket(family or sockets.AF_UNIX, *args, **kwargs) for _ in range(2))
-    assert isinstance(one, sockets.MemorySocket)
+    one, other = (sockets.MemorySocket(family or sockets.AF_UNIX, *args, **kwargs) for _ in "ab")
     one.join(other)
     return one, other
 
@@ -130,6 +137,9 @@ def _select_now(network: sockets.Network, read: Any, write: Any, other: Any, *ti
 class _Poll(dict[int, int]):
     """Stands for `select.poll`: the masks of events by file descriptor."""
 
+    def __init__(self, _network: sockets.Network) -> None:
+        super().__init__()
+
     def register(self, file: Any, mask: int = -1) -> None:
         self[_fd(file)] = mask
 
@@ -150,25 +160,25 @@ class _Poll(dict[int, int]):
 def install(patches: Patches) -> None:
     """Make sockets in memory and look names up there, where a simulation runs."""
 
-    def replace(module: Any, name: str, simulated: Any) -> None:
+    def replace(module: Any, name: str, simulated: Callable[..., Any]) -> None:
+        real: Any = getattr(module, name, None)
+
         def call(*args: Any, **kwargs: Any) -> Any:
             world = current_world()
             if world is None:
                 return real(*args, **kwargs)
             return simulated(world.loop()._selector, *args, **kwargs)
 
-        if real := getattr(module, name, None):
+        if real is not None:
             patches.put(module, name, call)
 
     patches.put(_Socket, "__new__", staticmethod(_new))
     replace(socket, "socketpair", _pair)
     replace(_socket, "getaddrinfo", _lookup)  # below `socket.getaddrinfo`, which tests replace
     replace(socket, "getnameinfo", _name_of)
-    replace(
-        socket, "gethostbyname", lambda net, name: _lookup(net, name, 0, socket.AF_INET)[0][4][0]
-    )
+    replace(socket, "gethostbyname", _host_of)
     replace(select, "select", _select_now)
-    replace(select, "poll", lambda _: _Poll())
+    replace(select, "poll", _Poll)
     # Another loop can be made, so that the attempt to run it gets its own advice.
-    live: Any = asyncio.selector_events.BaseSelectorEventLoop
+    live: Any = BaseSelectorEventLoop
     patches.put(live, "_make_self_pipe", moved_to(None)(live._make_self_pipe))

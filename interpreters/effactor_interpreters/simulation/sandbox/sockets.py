@@ -106,6 +106,7 @@ class Network(SelectSelector):
     Attributes:
         sockets: Those that are open, by file descriptor.
         transports: asyncio's own table of them.
+        unix_servers: Another of its tables.
         names: The host names that were looked up, by their addresses.
         refused: The addresses at which nothing listened.
         files: The paths that Unix sockets were bound to.
@@ -117,6 +118,7 @@ class Network(SelectSelector):
         self.world: SimulatedWorld = world
         self.sockets: WeakValueDictionary[int, MemorySocket] = WeakValueDictionary()
         self.transports: WeakValueDictionary[int, Any] = WeakValueDictionary()
+        self.unix_servers: dict[Any, int] = {}
         self.names: dict[str, str] = {}
         self.refused: dict[str, None] = {}
         self.files: list[str] = []
@@ -142,9 +144,10 @@ class Network(SelectSelector):
         host = address[0].removeprefix(_MAPPED)
         return f"{self.names.get(host) or (f'[{host}]' if ':' in host else host)}:{address[1]}"
 
-    def expect(self, ways: dict[Packet, Callable[[], object]]) -> None:
-        """Let a packet arrive. Once they have kept the clock still for long, packets take time."""
+    def expect(self, fd: int, packets: list[Packet]) -> None:
+        """Let one of them arrive. Once packets have long kept the clock still, they take time."""
         world = self.world
+        ways: dict[Any, Any] = {each: partial(self._arrive, fd, each) for each in packets}
         if world.nanoseconds > self._busy_until:
             self._busy_until, self._busy_since = world.nanoseconds, world.steps
         arrive = partial(world.expect, world.sender(), SCENARIO, ways, prompt=True)
@@ -153,6 +156,10 @@ class Network(SelectSelector):
         else:  # near the limit of steps, longer: a loop may be waiting for a distant timer
             seconds = 0.001 if world.steps < world.max_steps * 3 // 4 else 0.25
             self._busy_until = world.call_later(seconds, arrive, "transfer of a packet").when
+
+    def _arrive(self, fd: int, packet: Packet) -> None:
+        if receiver := self.sockets.get(fd):  # events are kept, and must not keep it open
+            receiver._arrive(packet)
 
     def fault(self, kind: Any, address: str, *outcomes: str) -> str | None:
         """Decide what goes wrong with a connection to *address*; None if all goes well."""
@@ -259,8 +266,7 @@ class MemorySocket(socket.socket):
             network.world.options.left_out["other ways to split packets"] = None
             if network.splits > 0 and self._sent_at >= 0:
                 cuts = list(_CUTS)[:size]
-        packets = [Packet(cut, self._words(), size) for cut in cuts]
-        network.expect({each: partial(self._arrive, each) for each in packets})
+        network.expect(self._fd, [Packet(cut, self._words(), size) for cut in cuts])
 
     def _words(self) -> str:
         here, there = map(self._network.label, (self._name, self._peer_name))
@@ -327,7 +333,7 @@ class MemorySocket(socket.socket):
             raise OverflowError("port must be 0-65535.")
         host = host.removeprefix(_MAPPED) or _ANY[self.family]
         if self.family == AF_INET or host.strip("0123456789."):
-            host = _socket.getaddrinfo(host, port, self.family)[0][4][0]
+            host = str(_socket.getaddrinfo(host, port, self.family)[0][4][0])
         if self.family == AF_INET:
             return (host, port)
         return (host if ":" in host else _MAPPED + host, port, 0, 0)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterable
+from contextlib import suppress
 from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, Generic, TypeAlias, overload
 
@@ -268,11 +269,12 @@ def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
             error = None if world.unheard.excuses(raised) else raised
     run = Run(scenario_name(scenario), world, value, error, simulation.hits, simulation.unknown)
     if error is not None and run.refused:
-        error.add_note(
-            f"Nothing in the simulation listens at {', '.join(run.refused)}, and no packet leaves "
-            "it: start the server, or a fake one, inside of the test, as with "
-            "asyncio.start_server(handler, host, port)."
-        )
+        with suppress(AttributeError):  # of a frozen dataclass
+            error.add_note(
+                f"Nothing in the simulation listened at {', '.join(run.refused)}, and no packet "
+                "leaves it: start the server, or a fake one, inside of the test, as with "
+                "asyncio.start_server(handler, host, port)."
+            )
     return run
 
 
