@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -40,7 +41,8 @@ class Bug:
             fault among them.
         scenario: The program. It passes in the default order, and without its faults in any.
         fixed: The twin, which passes in every order, and survives the faults.
-        max_delay: See `explore`. With 0 a timeout means that something has failed.
+        max_delay: See `explore`: its default, unless the bug needs more. With 0 a timeout means
+            that something has failed, and the twin relies on that.
     """
 
     name: str
@@ -57,6 +59,11 @@ class Bug:
     def conditions(self) -> dict[str, Any]:
         """Under which conditions it shows, as `explore` and `simulate` take them."""
         return {"faults": self.faults, "max_delay": self.max_delay}
+
+    @property
+    def twin_conditions(self) -> dict[str, Any]:
+        """Under which conditions the twin passes: any delay, unless it relies on timeouts."""
+        return {"faults": self.faults, "max_delay": math.inf if self.max_delay else 0}
 
     @property
     def kinds(self) -> tuple[str, ...]:

@@ -49,7 +49,9 @@ def record(runs: int) -> list[Recorded]:
     recorded: list[Recorded] = []
     for number in range(runs):
         bug = BUGS[number // 2 % len(BUGS)]
-        failure = explore(bug.scenario, 1000, number).failure if number % 2 else None
+        failure = None
+        if number % 2:
+            failure = explore(bug.scenario, 1000, number, max_delay=bug.max_delay).failure
         if failure is None:
             run = simulate(bug.scenario, number, max_delay=math.inf)
         else:

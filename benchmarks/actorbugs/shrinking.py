@@ -46,7 +46,14 @@ class Shrunk:
 
 
 def shrunk(
-    program: str, scenario: Scenario, fewest: int, seeds: int, limit: int, strategy: str
+    program: str,
+    scenario: Scenario,
+    fewest: int,
+    seeds: int,
+    limit: int,
+    strategy: str,
+    *,
+    max_delay: float,
 ) -> Shrunk:
     """Let a strategy find failures of a program, and see how far they are shrunk.
 
@@ -57,11 +64,15 @@ def shrunk(
         seeds: How many seeds, from 0.
         limit: Schedules to try with each.
         strategy: Name of the strategy.
+        max_delay: See `explore`.
 
     Returns:
         What became of them.
     """
-    found = [explore(scenario, limit, seed, strategy).failure for seed in range(seeds)]
+    found = [
+        explore(scenario, limit, seed, strategy, max_delay=max_delay).failure
+        for seed in range(seeds)
+    ]
     failures = [failure for failure in found if failure is not None]
     return Shrunk(
         program,
@@ -125,7 +136,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 def _of(name: str, *, seeds: int, limit: int, strategy: str) -> Shrunk:
     bug: Bug = next(bug for bug in BUGS if bug.name == name)
-    return shrunk(name, bug.scenario, bug.depth, seeds, limit, strategy)
+    return shrunk(name, bug.scenario, bug.depth, seeds, limit, strategy, max_delay=bug.max_delay)
 
 
 if __name__ == "__main__":

@@ -24,13 +24,14 @@ def by_program(bugs: Sequence[Bug], found: Sequence[Search], strategies: Sequenc
         A table.
     """
     results = {(result.bug, result.strategy): result for result in found}
-    head = ["program", "class", "faults", "depth", *strategies, "schedules/s"]
+    head = ["program", "class", "faults", "max_delay", "depth", *strategies, "schedules/s"]
     rows: list[list[str]] = []
     for bug in bugs:
         mine = [results.get((bug.name, strategy)) for strategy in strategies]
         speeds = [result.speed for result in mine if result is not None]
         speed = f"{median(speeds):,.0f}" if speeds else _NONE
-        about = [bug.name, bug.kind, ", ".join(bug.kinds) or "none", str(bug.depth)]
+        faults = ", ".join(bug.kinds) or "none"
+        about = [bug.name, bug.kind, faults, f"{bug.max_delay:g}", str(bug.depth)]
         rows.append([*about, *map(_cell, mine), speed])
     return table(head, rows)
 

@@ -371,9 +371,10 @@ BUGS = (
         "Erlang/OTP documentation, erlang:cancel_timer/1; Akka's timers number their messages",
         "timeout race",
         None,
-        2,
+        1,
         stale_timer,
         stale_timer_fixed,
+        max_delay=10,
     ),
     Bug(
         "double_charge",
@@ -404,5 +405,6 @@ BUGS = (
         2,
         expired_lease,
         expired_lease_fixed,
+        max_delay=10,
     ),
 )

@@ -29,7 +29,7 @@ def main(arguments: list[str] | None = None) -> int:
     bugs = named(options)
     failed = 0
     for bug in bugs:
-        verdict = explore(bug.fixed, options.schedules, jobs=options.jobs, **bug.conditions)
+        verdict = explore(bug.fixed, options.schedules, jobs=options.jobs, **bug.twin_conditions)
         failed += not verdict.ok
         print(f"{bug.name}: {verdict}", flush=True)
     print(f"{failed} of {len(bugs)} failed")

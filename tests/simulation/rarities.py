@@ -78,7 +78,9 @@ def measured(programs: Iterable[int], seeds: int, limit: int, strategy: str) -> 
         least = explore(scenario, limit, strategy="deviations").failure
         if least is not None:
             fewest = len(least.deviations)
-            results.append(shrunk(f"program {seed}", scenario, fewest, seeds, limit, strategy))
+            results.append(
+                shrunk(f"program {seed}", scenario, fewest, seeds, limit, strategy, max_delay=1.0)
+            )
     return results
 
 

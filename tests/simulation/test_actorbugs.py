@@ -59,13 +59,19 @@ def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
 @pytest.mark.slow
 @each
 def test_the_twin_passes(bug: Bug) -> None:
-    verdict = explore(bug.fixed, scaled(10), **bug.conditions)
+    verdict = explore(bug.fixed, scaled(10), **bug.twin_conditions)
+    assert verdict.ok, str(verdict)
+
+
+@each_of(bug for bug in BUGS if bug.max_delay > 1)
+def test_a_bug_that_has_a_larger_max_delay_needs_it(bug: Bug) -> None:
+    verdict = explore(bug.scenario, scaled(10), faults=bug.faults)
     assert verdict.ok, str(verdict)
 
 
 @each_of(bug for bug in BUGS if bug.faults)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
-    verdict = explore(bug.scenario, scaled(60), max_delay=bug.max_delay)
+    verdict = explore(bug.scenario, scaled(60), max_delay=bug.twin_conditions["max_delay"])
     assert verdict.ok, str(verdict)
 
 
@@ -73,7 +79,7 @@ def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
     for seed in range(scaled(1)):
-        run = simulate(bug.fixed, seed, max_delay=bug.max_delay)
+        run = simulate(bug.fixed, seed, max_delay=bug.twin_conditions["max_delay"])
         failed = [record.subject for record in run.trace.records if record.kind == "failure"]
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []
 
@@ -100,12 +106,13 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
     arguments = ["--seeds", "2", "--jobs", "2", "--strategies", "random,deviations"]
     assert main([*arguments, *programs]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert "| program | class | faults | depth | random | deviations | schedules/s |" in lines
+    head = "| program | class | faults | max_delay | depth | random | deviations | schedules/s |"
+    assert head in lines
     rows = {line.split(" | ")[0]: line for line in lines if line.startswith("| ")}
-    assert "| atomicity violation | none | 1 |" in rows["| lost_update"]
+    assert "| atomicity violation | none | 1 | 1 |" in rows["| lost_update"]
     # The same for every seed, as it enumerates.
     assert "| 4.0 / 4 / 4 |" in rows["| lost_update"]
-    assert "| lost state | restart | 1 |" in rows["| write_behind"]
+    assert "| lost state | restart | 1 | 1 |" in rows["| write_behind"]
     assert rows["| deviations"].startswith("| deviations | 2 of 2 | 0 |")
 
 
@@ -139,7 +146,7 @@ def test_figures_are_those_of_the_seeds() -> None:
     two = Search("last_seat", "portfolio", (1, 2, 3), 9, 6000.0)
     table = by_program(bugs, [one, two], ["random", "portfolio"])
     assert table.splitlines()[-1] == (
-        "| last_seat | atomicity violation | none | 1 | ≥ 5.0 / 4 / 9, 1 missed | 2.0 / 2 / 3 "
+        "| last_seat | atomicity violation | none | 1 | 1 | ≥ 5.0 / 4 / 9, 1 missed | 2.0 / 2 / 3 "
         "| 5,000 |"
     )
     assert by_strategy([one, two], ["random", "portfolio"]).splitlines()[2:] == [
