@@ -9,7 +9,7 @@ beyond the jitter: it waits for work, and would be a false alarm if it ended bef
 from __future__ import annotations
 
 import heapq
-import math
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
@@ -206,7 +206,7 @@ class Reach:
             return
         recent[:] = [timer for timer in recent if not (timer.cancelled or timer.is_work)]
         self._noted = on_time, len(recent)
-        pause = min((timer.when for timer in recent if timer.is_pause), default=math.inf)
-        for timer in recent:
-            if timer.when < pause:  # nothing is late beyond a pause
-                self.needed[timer] = timer.when - on_time
+        for timer in sorted(recent, key=attrgetter("when")):
+            if timer.is_pause:
+                break  # nothing is late beyond it
+            self.needed[timer] = timer.when - on_time

@@ -53,8 +53,11 @@ _SPARE: Final = 10_000
 LATE: Final = 100
 """So many events overtake one that is late: more would starve it, as no live loop does."""
 
-_FRAMES: Final = (("cr_frame", "cr_await"), ("gi_frame", "gi_yieldfrom"), ("ag_frame", "ag_await"))
-_FRAMED: Final = (CoroutineType, GeneratorType, AsyncGeneratorType)
+_FRAMES: Final[dict[type[Any], tuple[str, str]]] = {
+    CoroutineType: ("cr_frame", "cr_await"),
+    GeneratorType: ("gi_frame", "gi_yieldfrom"),
+    AsyncGeneratorType: ("ag_frame", "ag_await"),
+}
 
 
 class WakeUp(Event):
@@ -88,7 +91,7 @@ class WakeUp(Event):
         begins: bool = False,
         is_callback: bool = False,
     ) -> None:
-        super().__init__(step, seq, key, source, target, None)
+        Event.__init__(self, step, seq, key, source, target, None)  # quicker than `super`
         self.callback: Callback = callback
         self.place: Any = place
         self.is_late: bool = False
@@ -116,14 +119,12 @@ class WakeUp(Event):
 def frames_of(suspended: Any) -> Iterator[FrameType]:
     """List the frames of a coroutine or generator that has yielded, the innermost last."""
     while suspended is not None:
-        frame = inner = None
-        for frame_of, awaited_by in _FRAMES:
-            frame = frame or getattr(suspended, frame_of, None)
-            inner = inner or getattr(suspended, awaited_by, None)
+        frame_of, awaited_by = _FRAMES.get(type(suspended), _FRAMES[CoroutineType])
+        frame, inner = getattr(suspended, frame_of, None), getattr(suspended, awaited_by, None)
         if frame is not None:
             yield frame
         else:  # `async for` and `__await__` wrap what has one
-            inner = next((each for each in get_referents(suspended) if type(each) in _FRAMED), None)
+            inner = next((each for each in get_referents(suspended) if type(each) in _FRAMES), None)
         suspended = inner
 
 
@@ -186,28 +187,26 @@ class WakeUps:
         first = next((event for event in self.ready if event.target not in paused), None)
         return first is not None and first.order[1] < number
 
-    def among(self, others: list[Event], paused: Container[str]) -> list[Event]:
+    def among(self, others: list[Event], world: SimulatedWorld) -> list[Event]:
         """Add those that may go on to what else may happen.
 
         Returns:
             All of them, in the default order: who has let others go on comes after what was
             under way then.
         """
-        self.ready = [event for event in self.ready if not event.callback.cancelled()]
-        if not self.ready:
-            return others
+        ready = self.ready = [event for event in self.ready if not event.callback.cancelled()]
+        if not ready or (len(ready) == 1 and not others):
+            return [*others, *ready]
         able: list[WakeUp] = []
+        late: list[WakeUp] = []
         wakers: set[str] = set()
-        for event in self.ready:
+        oldest = ready[-1].order[1] - LATE
+        for event in ready:
             if event.place is None or event.source not in wakers:
-                able.append(event)
-            if event.is_callback or (self._exact and event.target not in paused):
+                (late if event.is_late and event.order[1] > oldest else able).append(event)
+            if event.is_callback or (self._exact and event.target not in world.paused):
                 break
             wakers.add(event.waker)
-        oldest = self.ready[-1].order[1] - LATE
-        late = [event for event in able if event.is_late and event.order[1] > oldest]
-        if late:
-            able = [event for event in able if event not in late]
         first = able[0] if able else late[0]
         if first.place is not None and any(each.order[1] < first.order[1] for each in others):
             return [*others, *able, *late]

@@ -30,7 +30,7 @@ import warnings
 from collections import Counter
 from contextlib import contextmanager
 from dis import opmap, opname
-from functools import partial
+from functools import cache, partial
 from itertools import islice
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -86,6 +86,7 @@ def is_machinery(file: str) -> bool:
     return file.startswith((_STDLIB, "<frozen")) and "site-packages" not in file
 
 
+@cache
 def is_users(file: str) -> bool:
     """Tell whether a source file is the user's own: neither machinery nor an installed library."""
     return "site-packages" not in file and not is_machinery(file)

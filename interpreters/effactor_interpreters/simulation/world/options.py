@@ -150,7 +150,8 @@ class Options:
     def now(self, *, timers: bool = True) -> list[Event]:
         """List what may happen next, in the default order."""
         world = self._world
-        if world.rounds.is_fair and self._max_delay and len(world.pending()) > 1:
+        is_fair = world.rounds.is_fair
+        if is_fair and self._max_delay and len(world.pending()) > 1:
             reach = world.nanoseconds + self._max_delay - self.delayed
             if any(timer.when <= reach for timer in world.timers.pending()):
                 self.left_out["delays while the run settles"] = None
@@ -158,11 +159,11 @@ class Options:
         ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
         wake_ups = world.wake_ups
         if wake_ups.ready:
-            ready = wake_ups.among(ready, world.paused)
+            ready = wake_ups.among(ready, world)
         late: list[Event] = []
         if faults is not None:
             ready, late = faults.sift(ready)
-            timers = timers and not (world.rounds.is_fair and (ready or late))
+            timers = timers and not (is_fair and (ready or late))
         if not (self._exact or world.arrivals):  # the usual case
             if timers and world.timers.heap:
                 ready += self._firings(busy=bool(ready), early=bool(ready or late))
@@ -206,17 +207,20 @@ class Options:
         """
         world, now = self._world, self._world.nanoseconds
         beats = self._max_delay > 0 and not world.rounds.is_fair
-        if busy and not (beats or self._exact):
-            return []
+        until, left = self.until, self._max_delay - self.delayed if beats else 0
+        if early and world.wake_ups.ready:
+            until = min(until, max(now, world.wake_ups.ready[0].since + SOON))
+        if busy:
+            first = world.timers.heap[0]
+            is_far = (first.when > until or first.when > now + left) and not first.cancelled
+            if is_far or not (beats or self._exact):
+                return []
         if world.paused:
             due = world.timers.due_except(world.injector_made.state.stops, beats=beats)
         else:
             due = world.timers.due(beats=beats)
         if not due:
             return []
-        until, left = self.until, self._max_delay - self.delayed if beats else 0
-        if early and world.wake_ups.ready:
-            until = min(until, max(now, world.wake_ups.ready[0].since + SOON))
         start = now if busy else max(now, due[0].when)
         jitter = min(timer.latest for timer in due) if len(due) > 1 else due[0].latest
         found: list[Firing] = []

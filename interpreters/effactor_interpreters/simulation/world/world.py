@@ -30,6 +30,7 @@ from __future__ import annotations
 
 import re
 import sys
+from asyncio import Task
 from concurrent.futures import Executor, Future
 from heapq import heappush
 from typing import TYPE_CHECKING, Any
@@ -80,7 +81,6 @@ from effactor_interpreters.simulation.sandbox.guard import escape, in_program
 from effactor_interpreters.simulation.sandbox.loop import (
     SimulatedFuture,
     SimulatedLoop,
-    SimulatedTask,
 )
 from effactor_interpreters.simulation.sandbox.threads import Threads
 from effactor_interpreters.simulation.world import free_calls
@@ -405,8 +405,7 @@ class SimulatedWorld:
             return sender.ref.path
         if isinstance(sender, Run):
             return sender.path
-        is_task = sender is not None and isinstance(sender, SimulatedTask)
-        return self._loop.path_of(sender) if is_task else SCENARIO
+        return self._loop.path_of(sender) if isinstance(sender, Task) else SCENARIO
 
     def _acting(self) -> Any:
         """Return who acts, in whichever system: a cell, a run, a task, or None."""
