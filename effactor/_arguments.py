@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import sys
+from collections.abc import Callable
 from typing import Any
 
 from effactor._quoting import quoted
@@ -68,3 +69,17 @@ def check_type(
     """Raise `TypeError` unless *value* is of *kind*, which *expected* says in words."""
     if not isinstance(value, kind):
         raise TypeError(f"{where}: {argument} must be {expected}, got {quoted(value)}{hint}")
+
+
+def check_callable(
+    where: str, argument: str, value: object, expected: str, *, optional: bool = False
+) -> None:
+    """Raise `TypeError` unless *value* is callable, or is None and *optional*."""
+    check_type(where, argument, value, Callable | None if optional else Callable, expected)
+
+
+def check_choice(where: str, argument: str, value: object, choices: tuple[str, ...]) -> None:
+    """Raise `ValueError` unless *value* is one of *choices*; no set, as it may be unhashable."""
+    if value not in choices:
+        known = '", "'.join(choices[:-1]) + f'" or "{choices[-1]}'
+        raise ValueError(f'{where}: {argument} must be "{known}", got {quoted(value)}')

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, Self, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, seconds
+from effactor._arguments import check_callable, check_type, seconds
 from effactor._quoting import quoted
 from effactor.actors._message import check_priority
 
@@ -112,8 +112,7 @@ class CancellationToken:
         Returns:
             A function that removes the callback.
         """
-        if not callable(callback):
-            raise TypeError(f"on_cancel: callback must be a function, got {quoted(callback)}")
+        check_callable("on_cancel", "callback", callback, "a function")
         if iscoroutinefunction(callback):
             raise TypeError(
                 "on_cancel: callback must be a plain function, got the coroutine function "

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import count, seconds
+from effactor._arguments import check_choice, count, seconds
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
 Order = Literal["fifo", "priority"]
-_CHOICES = {"overflow": get_args(Overflow), "order": get_args(Order)}
 
 
 class Queued(Protocol):
@@ -153,10 +152,8 @@ def _check(mailbox: Any) -> None:
     where = type(mailbox).__name__
     if mailbox.capacity is not None:
         count(where, "capacity", mailbox.capacity, hint="; use None for no limit")
-    for name, known in _CHOICES.items():
-        if (given := getattr(mailbox, name)) not in known:
-            choices = ", ".join(known)
-            raise ValueError(f"{where}: {name} must be one of {choices}, got {quoted(given)}")
+    check_choice(where, "overflow", mailbox.overflow, get_args(Overflow))
+    check_choice(where, "order", mailbox.order, get_args(Order))
     seconds(where, "time_to_live", mailbox.time_to_live)
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, Literal, final
 
-from effactor._arguments import check_type, number
+from effactor._arguments import check_choice, check_type, number
 from effactor._quoting import quoted
 
 
@@ -82,10 +82,7 @@ class When:
         """
         expected, hint = "a function without arguments", "; write When(lambda: ...)"
         check_type("When", "condition", self.condition, Callable, expected, hint)
-        if self.then not in _MANNERS:
-            raise ValueError(
-                f'When: then must be "now", "after_current" or "drain", got {quoted(self.then)}'
-            )
+        check_choice("When", "then", self.then, _MANNERS)
         number("When", "poll", self.poll, above=True)
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias, fina
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 
@@ -34,9 +34,7 @@ class ChatMessage:
 
     def __post_init__(self) -> None:
         """Check the fields."""
-        if self.role not in _ROLES:
-            known = ", ".join(map(repr, _ROLES))
-            raise ValueError(f"ChatMessage: role must be one of {known}, got {quoted(self.role)}")
+        check_choice("ChatMessage", "role", self.role, _ROLES)
         check_type("ChatMessage", "content", self.content, str, "a string")
 
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal, overload
 from returns.result import Success
 from typing_extensions import TypeVar, override
 
+from effactor._arguments import check_callable
 from effactor._quoting import quoted
 from effactor.actors._message import declared
 from effactor.errors import (
@@ -174,10 +175,7 @@ class History:
             clock: A function that returns the time in seconds, such as `time.time`, or None. It is
                 for reports only. Programs use `free_now`.
         """
-        if clock is not None and not callable(clock):
-            raise TypeError(
-                f"History: clock must be a function that returns seconds, got {quoted(clock)}"
-            )
+        check_callable("History", "clock", clock, "a function that returns seconds", optional=True)
         self._clock: Callable[[], float] | None = clock
         self._operations: list[RecordedOperation] = []
         self._records: int = 0

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count
+from effactor._arguments import check_callable, check_type, count
 from effactor._quoting import quoted
 from effactor.consistency._history import History, RecordedOperation
 from effactor.consistency._model import Model, check_hashable
@@ -37,10 +37,7 @@ def operations_of(
         operations = [given]
     numbers: set[int] = set()
     for operation in operations:
-        if not isinstance(operation, RecordedOperation):
-            raise TypeError(
-                f"{where}: history must be a History or operations, got {quoted(operation)}"
-            )
+        check_type(where, "history", operation, RecordedOperation, "a History or operations")
         if operation.outcome == "ok" and (operation.end is None or operation.end < operation.begin):
             raise ValueError(
                 f"{where}: operation {operation.number} ends before it begins: {quoted(operation)}"
@@ -267,10 +264,9 @@ def linearizable(
     """
     judged = operations_of("linearizable", history)
     check_type("linearizable", "model", model, Model, "a Model, such as models.register()")
-    if partition is not None and not callable(partition):
-        raise TypeError(
-            f"linearizable: partition must be a function of an operation, got {quoted(partition)}"
-        )
+    check_callable(
+        "linearizable", "partition", partition, "a function of an operation", optional=True
+    )
     _ = count("linearizable", "limit", limit)
     parts = _parts(judged, partition or model.partition)
     explored = 0

@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Final, Generic, Self, final
 
 from typing_extensions import TypeVar, override
 
+from effactor._arguments import check_callable
 from effactor._quoting import quoted
 
 S = TypeVar("S", bound=Hashable, default=Any)
@@ -159,15 +160,9 @@ def _check(initial: object, function: Any, partition: Any, read_only: Any) -> No
         raise TypeError(
             f"Model: expected a function of a state and an operation, got {quoted(function)}"
         )
-    if partition is not None and not callable(partition):
-        raise TypeError(
-            f"Model: partition must be a function of an operation, got {quoted(partition)}"
-        )
-    if read_only is not None and not callable(read_only):
-        raise TypeError(
-            "Model: read_only must be a function of an operation and a result, got "
-            f"{quoted(read_only)}"
-        )
+    check_callable("Model", "partition", partition, "a function of an operation", optional=True)
+    expected = "a function of an operation and a result"
+    check_callable("Model", "read_only", read_only, expected, optional=True)
 
 
 def check_hashable(where: str, what: str, value: object) -> None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import count
+from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.coordination._handle import Handle
 from effactor.coordination._queue_rules import QueueRules
@@ -61,8 +61,7 @@ class Queue(Handle, Generic[A]):
         super().__init__(name)
         if capacity is not None:
             count("Queue", "capacity", capacity)
-        if order not in {"fifo", "priority"}:
-            raise ValueError(f'Queue: order must be "fifo" or "priority", got {quoted(order)}')
+        check_choice("Queue", "order", order, ("fifo", "priority"))
         self.capacity: int | None = capacity
         self.order: Literal["fifo", "priority"] = order
 

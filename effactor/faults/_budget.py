@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count, number
+from effactor._arguments import check_callable, check_type, count, number
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
@@ -107,9 +107,8 @@ class Faults:
         self.actors: dict[Kind, frozenset[str] | None] = {}
         for kind in KINDS:
             self._permit(kind, given[kind])
-        if recoverable is not None:
-            expected = "a function of the Situation, such as minority_of(group)"
-            check_type("Faults", "recoverable", recoverable, Callable, expected)
+        expected = "a function of the Situation, such as minority_of(group)"
+        check_callable("Faults", "recoverable", recoverable, expected, optional=True)
         self.recoverable: Recoverable | None = recoverable
         self.plan: tuple[Fault, ...] = _plan(plan)
         self.heal: tuple[str, ...] | None = None

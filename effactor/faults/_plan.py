@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor._arguments import check_choice
 from effactor._quoting import quoted
 from effactor.faults._fault import (
     LASTING,
@@ -301,10 +302,7 @@ def external(function: Callable[..., Any] | str, outcome: Outcome, *, call: int 
     Returns:
         The fault.
     """
-    if outcome not in OUTCOMES:
-        raise ValueError(
-            f"external: outcome must be one of {', '.join(OUTCOMES)}, got {quoted(outcome)}"
-        )
+    check_choice("external", "outcome", outcome, OUTCOMES)
     if not callable(function) and not (isinstance(function, str) and function):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(
             "external: function must be a function of free_call, or its name, got "

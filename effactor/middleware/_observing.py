@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
+from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.actors._middleware import Middleware
 from effactor.errors import AskFailed, MessageDropped, Unhandled
@@ -189,8 +190,8 @@ class Timing:
             raise ValueError(f"percentile: percent must be from 0 to 100, got {quoted(percent)}")
         wanted = percent / 100 * self.count
         seen = 0
-        for bound, count in self.buckets:
-            seen += count
+        for bound, messages in self.buckets:
+            seen += messages
             if seen >= wanted:
                 return min(bound, self.longest)
         return self.longest
@@ -244,15 +245,12 @@ class TimingMiddleware(Middleware):
             whose last message is the oldest are removed first.
 
     Raises:
-        ValueError: If *keep* is not an integer of at least 1.
+        TypeError: If *keep* is not an integer.
+        ValueError: If *keep* is less than 1.
     """
 
     def __init__(self, keep: int = 1000) -> None:
-        if isinstance(keep, bool) or not isinstance(keep, int) or keep < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise ValueError(
-                f"TimingMiddleware: keep must be a whole number of at least 1, got {quoted(keep)}"
-            )
-        self._keep: int = keep
+        self._keep: int = count("TimingMiddleware", "keep", keep)
         self._actors: OrderedDict[str, dict[type[Any], _Counts]] = OrderedDict()
 
     @override

@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import count, number
-from effactor._quoting import quoted
+from effactor._arguments import check_choice, count, number
 from effactor.actors._middleware import Middleware
 
 if TYPE_CHECKING:
@@ -91,6 +90,4 @@ def _check(rate: Any, burst: Any, on_excess: Any) -> None:
     where = "RateLimitMiddleware"
     number(where, "rate", rate, kind="number of messages a second", above=True)
     count(where, "burst", burst)
-    if on_excess not in get_args(Excess):
-        known = ", ".join(get_args(Excess))
-        raise ValueError(f"{where}: on_excess must be one of {known}, got {quoted(on_excess)}")
+    check_choice(where, "on_excess", on_excess, get_args(Excess))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import count
+from effactor._arguments import check_callable, check_type, count
 from effactor._quoting import quoted
 from effactor.actors._middleware import Middleware
 from effactor.errors import MessageDropped, Unhandled, is_one_of
@@ -152,16 +152,10 @@ def _too_late(ctx: Any, at: float) -> bool:
 
 
 def _check(schedule: Any, key: Any, remember: Any) -> None:
-    if not isinstance(schedule, Schedule):
-        raise TypeError(
-            "RetryMiddleware: schedule must be a Schedule such as spaced(0.1) & recurs(3), "
-            f"got {quoted(schedule)}"
-        )
-    if key is not None and not callable(key):
-        raise TypeError(
-            "RetryMiddleware: key must be a function of the context and the message, such as "
-            f"lambda ctx, message: message.id, got {quoted(key)}"
-        )
+    expected = "a Schedule such as spaced(0.1) & recurs(3)"
+    check_type("RetryMiddleware", "schedule", schedule, Schedule, expected)
+    expected = "a function of the context and the message, such as lambda ctx, message: message.id"
+    check_callable("RetryMiddleware", "key", key, expected, optional=True)
     count("RetryMiddleware", "remember", remember, 0)
 
 

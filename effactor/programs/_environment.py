@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, final, get_args, overload
 from typing_extensions import ParamSpec, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import number
+from effactor._arguments import check_choice, number
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._typevars import A
@@ -191,10 +191,7 @@ def free_log(level: LogLevel, text: str, **fields: object) -> Program[None]:
     Raises:
         ValueError: If *level* is none of these.
     """
-    if level not in get_args(LogLevel):
-        raise ValueError(
-            f"free_log: level must be one of {', '.join(get_args(LogLevel))}, got {quoted(level)}"
-        )
+    check_choice("free_log", "level", level, get_args(LogLevel))
     return Log(level, text, fields)
 
 

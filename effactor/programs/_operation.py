@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Self
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
+from effactor._arguments import check_choice
 from effactor._quoting import quoted
 from effactor.programs._program import Program
 from effactor.programs._typevars import E_co
@@ -83,10 +84,7 @@ def check_options(where: str, options: object) -> None:
 
 def check_stop_mode(where: str, mode: object) -> None:
     """Check a stop mode."""
-    if mode != "graceful" and mode not in ("current", "now"):  # no set: it may be unhashable
-        raise ValueError(
-            f'{where}: mode must be "graceful", "current" or "now", got {quoted(mode)}'
-        )
+    check_choice(where, "mode", mode, ("graceful", "current", "now"))
 
 
 def is_name(name: object) -> bool:

@@ -8,12 +8,12 @@ returns. This is structured concurrency, as in Trio's nurseries and ZIO's parall
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, get_args, overload
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import count
+from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 
 Mode = Literal["fail_fast", "collect"]
+_MODES = get_args(Mode)
 
 
 # Not slots: in Python 3.11 `Quorum[int](...)` fails for frozen generics with slots.
@@ -130,11 +131,6 @@ def check_concurrency(where: str, concurrency: object) -> None:
         count(where, "concurrency", concurrency, hint="; use None for no limit")
 
 
-def _check_mode(where: str, mode: object) -> None:
-    if mode not in ("fail_fast", "collect"):  # no set: it may be unhashable
-        raise ValueError(f'{where}: mode must be "fail_fast" or "collect", got {quoted(mode)}')
-
-
 @overload
 def gather(
     programs: Iterable[Program[A, E, F]],
@@ -172,7 +168,7 @@ def gather(
     made = collected("gather", "programs", programs)
     structure.all_programs("gather", "programs", made)
     check_concurrency("gather", concurrency)
-    _check_mode("gather", mode)
+    check_choice("gather", "mode", mode, _MODES)
     return Gather(made, concurrency, mode)
 
 
@@ -216,7 +212,7 @@ def traverse(
     made = collected("traverse", "items", items)
     structure.a_function("traverse", "function", function, "a program for an item")
     check_concurrency("traverse", concurrency)
-    _check_mode("traverse", mode)
+    check_choice("traverse", "mode", mode, _MODES)
     return Traverse(made, function, concurrency, mode)
 
 

@@ -14,7 +14,7 @@ from typing import Any, Final, Generic, NamedTuple, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import count, number
+from effactor._arguments import check_callable, count, number
 from effactor._quoting import quoted
 
 In_contra = TypeVar("In_contra", contravariant=True)
@@ -164,10 +164,7 @@ class Schedule(Generic[In_contra]):
         Raises:
             TypeError: If *predicate* cannot be called, or is a coroutine function.
         """
-        if not callable(predicate):
-            raise TypeError(
-                f"while_: predicate must be a function that returns a bool, got {quoted(predicate)}"
-            )
+        check_callable("while_", "predicate", predicate, "a function that returns a bool")
         if inspect.iscoroutinefunction(predicate):
             name = getattr(predicate, "__qualname__", None) or quoted(predicate)
             raise TypeError(

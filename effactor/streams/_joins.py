@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args,
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import number
+from effactor._arguments import check_choice, number
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now, free_sleep
@@ -296,10 +296,7 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
             late: How many seconds an item may be behind the latest time of both streams. Later
                 items are dead letters.
         """
-        if how not in get_args(How):
-            raise ValueError(
-                f"join: how must be one of {', '.join(get_args(How))}, got {quoted(how)}"
-            )
+        check_choice("join", "how", how, get_args(How))
         left, right = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
         return Join(
             (self.left, self.right),

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol, final, overload
 from returns.maybe import Maybe, Some
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._names import shown
@@ -50,10 +50,8 @@ def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Strea
     """
     if isinstance(items, Stream):
         return items  # pyright: ignore[reportUnknownVariableType]
-    if not isinstance(items, AsyncIterable | Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(
-            f"stream_of: items must be an iterable or an async iterable, got {quoted(items)}"
-        )
+    expected = "an iterable or an async iterable"
+    check_type("stream_of", "items", items, AsyncIterable | Iterable, expected)
     return Source(items, count("stream_of", "ahead", ahead, 0))
 
 

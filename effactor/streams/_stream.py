@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Never
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.programs._structure import FunctionValue, a_function
 
@@ -261,10 +261,7 @@ def a_plain_function(where: str, argument: str, value: Any, result: str) -> None
 
 def a_stream(where: str, argument: str, given: object) -> None:
     """Check that a value is a stream."""
-    if not isinstance(given, Stream):
-        raise TypeError(
-            f"{where}: {argument} must be a Stream, got {quoted(given)}; write stream_of(...)"
-        )
+    check_type(where, argument, given, Stream, "a Stream", "; write stream_of(...)")
 
 
 # At the end, because these modules need `Stream`.

@@ -9,7 +9,7 @@ from zlib import crc32
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_type, count, number
+from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.actors._annotations import message_types
@@ -59,15 +59,12 @@ class Topic(Generic[Published]):
                 "topic: name must be 1 to 249 letters, digits or any of . _ - : =, got "
                 f"{quoted(self.name)}"
             )
-        classes = tuple(message_types(f"topic {self.name!r}", self.type))
+        where = f"topic {self.name!r}"
+        classes = tuple(message_types(where, self.type))
         object.__setattr__(self, "classes", classes)
-        if self.key is not None and not callable(self.key):
-            raise TypeError(
-                f"topic {self.name!r}: key must be a function of a message, got {quoted(self.key)}"
-            )
-        count(f"topic {self.name!r}", "partitions", self.partitions)
-        if not isinstance(self.codec, Codec):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"topic {self.name!r}: codec must be a Codec, got {quoted(self.codec)}")
+        check_callable(where, "key", self.key, "a function of a message", optional=True)
+        count(where, "partitions", self.partitions)
+        check_type(where, "codec", self.codec, Codec, "a Codec")
 
     def key_of(self, message: Published, key: Key | None = None) -> Key | None:
         """Check a message and return its key.
@@ -240,11 +237,7 @@ class Subscription(Generic[M]):
                 )
         count(where, "tries", self.tries)
         number(where, "lease", self.lease, above=True)
-        if self.undecodable not in _RULES:
-            rules = " or ".join(map(repr, _RULES))
-            raise ValueError(
-                f"{where}: undecodable must be {rules}, got {quoted(self.undecodable)}"
-            )
+        check_choice(where, "undecodable", self.undecodable, _RULES)
 
     def matches(self, name: str) -> bool:
         """Return whether the subscription includes the topic with this name."""

@@ -121,8 +121,12 @@ VALUES: list[Value] = [
     ),
     (lambda: mailbox(capacity=0), ValueError, ("MemoryMailbox: capacity", "0", "None")),
     (lambda: mailbox(capacity=math.nan), TypeError, ("MemoryMailbox: capacity", "nan")),
-    (lambda: mailbox(overflow="wait"), ValueError, ("overflow", "block, reject", "'wait'")),
-    (lambda: mailbox(order="lifo"), ValueError, ("order", "fifo, priority", "'lifo'")),
+    (
+        lambda: mailbox(overflow="wait"),
+        ValueError,
+        ("overflow", '"block", "reject", "drop_newest" or "drop_oldest"', "'wait'"),
+    ),
+    (lambda: mailbox(order="lifo"), ValueError, ("order", '"fifo" or "priority"', "'lifo'")),
     (
         lambda: mailbox(overflow="reject"),
         ValueError,

@@ -82,7 +82,7 @@ def test_what_is_no_model_is_refused_when_the_agent_is_made() -> None:
 
 def test_messages_that_no_model_understands_are_refused() -> None:
     wrong: Any = "bot"
-    with pytest.raises(ValueError, match="role must be one of 'system', 'user', 'assistant', got"):
+    with pytest.raises(ValueError, match='role must be "system", "user" or "assistant", got'):
         ChatMessage(wrong, "a")
     wrong = None
     with pytest.raises(TypeError, match="content must be a string, got None"):

@@ -382,7 +382,7 @@ WRONG: list[tuple[Any, str]] = [
     (lambda: plans.clock("/a", at=1), "set skew= in seconds, or drift="),
     (lambda: plans.clock("/a", drift=-1, at=1), "drift must be > -1"),
     (lambda: plans.external(3, "error"), "external: function must be a function of free_call"),
-    (lambda: plans.external(charge, "boom"), "outcome must be one of error, timeout, maybe"),
+    (lambda: plans.external(charge, "boom"), 'outcome must be "error", "timeout" or "maybe"'),
     (lambda: plans.buggify(""), "site must be a non-empty string"),
     (lambda: plans.mailbox_full("/a", call=0), "call must be a whole number >= 1"),
     (api.Faults, "no fault is possible; set a kind"),
@@ -399,7 +399,7 @@ WRONG: list[tuple[Any, str]] = [
     (lambda: api.Faults(crash=True, lasting=-1), "lasting must be a finite number of seconds > 0"),
     (lambda: api.Faults(crash=True, drift=2), "drift must be a fraction between 0 and 1"),
     (lambda: api.explore(moving(Teller), faults=3), r"explore: faults must be Faults\(...\)"),
-    (lambda: api.simulate(moving(Teller), delivery="lifo"), "delivery must be one of"),
+    (lambda: api.simulate(moving(Teller), delivery="lifo"), 'delivery must be "fifo", '),
     (lambda: api.simulate(moving(Teller), lossy=3), "lossy must be True or False, got 3"),
     (
         lambda: api.explore(moving(Teller), strategy="dpor", faults=api.Faults(crash=True)),

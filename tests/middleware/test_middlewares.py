@@ -539,12 +539,12 @@ def test_the_level_of_the_log_is_ones_own(world: World, caplog: pytest.LogCaptur
             "remember must be a whole number >= 0, got -1",
         ),
         (lambda: RetryMiddleware(recurs(1), remember=1.5), "remember must be a whole number"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: TimingMiddleware(0), "keep must be a whole number of at least 1, got 0"),
+        (lambda: TimingMiddleware(0), "keep must be a whole number >= 1, got 0"),
         (lambda: RateLimitMiddleware(0), "rate must be a finite number of .* > 0, got 0"),
         (lambda: RateLimitMiddleware("5"), "rate must be a number of messages a second"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: RateLimitMiddleware(1, 0), "burst must be a whole number >= 1, got 0"),
         (lambda: RateLimitMiddleware(1, 1.5), "burst must be a whole number >= 1, got 1.5"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: RateLimitMiddleware(1, 1, "queue"), "on_excess must be one of wait, drop"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: RateLimitMiddleware(1, 1, "queue"), 'on_excess must be "wait" or "drop"'),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: LoggingMiddleware(5), "logger must be a logging.Logger or its name"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: LoggingMiddleware(level="loud"), "level must be a level of logging"),
     ],

@@ -262,7 +262,7 @@ def test_yield_of_a_program_is_what_the_type_checkers_refuse() -> None:
         (lambda: free_spawn(effactor.Actor()), "got the instance"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: free_spawn(effactor.Actor, "a#b"), "must not be empty nor contain"),
         (lambda: free_lookup("a"), "path must look like"),
-        (lambda: free_log("loud", "x"), "level must be one of debug, info"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: free_log("loud", "x"), 'level must be "debug", "info", '),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: free_call(3), "give the function and its arguments"),  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
         (lambda: from_result(3), "must be a Success or Failure"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: pure(1).ensure(3), "finalizer must be a Program"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

@@ -1128,8 +1128,8 @@ def test_mailboxes_are_values() -> None:
         (lambda: MemoryMailbox(-1), "whole number >= 1, got -1"),
         (lambda: MemoryMailbox(True), "capacity must be a whole number >= 1, got True"),
         (lambda: MemoryMailbox(1.5), "capacity must be a whole number"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: MemoryMailbox(1, "drop"), "overflow must be one of block, reject"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: MemoryMailbox(order="lifo"), "order must be one of fifo, priority"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: MemoryMailbox(1, "drop"), 'overflow must be "block", "reject", '),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: MemoryMailbox(order="lifo"), 'order must be "fifo" or "priority"'),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: MemoryMailbox(time_to_live=-1), "time_to_live must be"),
         (lambda: ThreadedMailbox(5, "block"), "must not be 'block'"),
         (lambda: ThreadedMailbox(0), "capacity must be a whole number >= 1"),

@@ -323,7 +323,7 @@ WRONG: Final[dict[str, Callable[[], Any]]] = {
     "unsupported operand": lambda: one & 3,
     "to: sink must be a Topic, an ActorRef, a Queue or a function": lambda: one.to(3),
     "Channel: capacity must be a whole number >= 1": lambda: channel(0),
-    "Channel: overflow must be 'block' or 'reject'": lambda: channel(1, "wait"),
+    'Channel: overflow must be "block", "reject", ': lambda: channel(1, "wait"),
     "fail: error must be an exception, got 'no'": lambda: channel(1).fail("no"),
 }
 

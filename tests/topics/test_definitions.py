@@ -114,7 +114,7 @@ def declare(subscribed: Any) -> type[Actor[Any]]:
         (
             lambda: Subscription(orders, undecodable=anything("drop")),
             ValueError,
-            "undecodable must be 'dead_letter' or 'skip' or 'stop', got 'drop'",
+            """undecodable must be "dead_letter", "skip" or "stop", got 'drop'""",
         ),
         (
             lambda: declare(orders),

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import count
+from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow
@@ -320,11 +320,7 @@ class RedisMailbox(Mailbox):
         """Check the arguments."""
         if maxlen is not None:
             count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
-        if overflow not in get_args(Overflow):
-            known = ", ".join(get_args(Overflow))
-            raise ValueError(
-                f"RedisMailbox: overflow must be one of {known}, got {quoted(overflow)}"
-            )
+        check_choice("RedisMailbox", "overflow", overflow, get_args(Overflow))
         self.capacity = maxlen
         self.overflow: Final = overflow
         self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)

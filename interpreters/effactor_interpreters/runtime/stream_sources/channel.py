@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type, count
-from effactor._quoting import quoted
+from effactor._arguments import check_choice, check_type, count
 from effactor.errors import ChannelClosed, ChannelFull
 from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.streamed_replies.consumer import Pulled
@@ -52,9 +51,7 @@ class Channel(Pulled[A]):
         self._is_closed = False
         self._loop: AbstractEventLoop | None = None
         self._capacity: int = count("Channel", "capacity", capacity)
-        if overflow not in _RULES:
-            rules = " or ".join(map(repr, _RULES))
-            raise ValueError(f"Channel: overflow must be {rules}, got {quoted(overflow)}")
+        check_choice("Channel", "overflow", overflow, _RULES)
         self._overflow: Overflow = overflow
         self._items: deque[A] = deque()
         self._error: BaseException | None = None

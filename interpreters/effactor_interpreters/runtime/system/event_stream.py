@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import ref
 
 from effactor import events
-from effactor._arguments import count
+from effactor._arguments import check_callable, count
 from effactor._quoting import quoted
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
@@ -94,10 +94,7 @@ class Events:
                 a class of events.
             RuntimeError: In another thread or event loop than the system's.
         """
-        if not callable(listener):
-            raise TypeError(
-                f"subscribe: listener must be a function of an event, got {quoted(listener)}"
-            )
+        check_callable("subscribe", "listener", listener, "a function of an event")
         if inspect.iscoroutinefunction(listener):
             raise TypeError(
                 f"subscribe: listener must not be a coroutine function, got {quoted(listener)}; "

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
@@ -111,8 +111,7 @@ def load(system: System, states: Mapping[str, Any], unknown: Unknown) -> Corouti
     """Do what `ActorSystem.load_state` promises; wrong arguments are errors at once."""
     _check_outside(system, "load_state")
     check_type("load_state", "states", states, Mapping, "a mapping of paths to states")
-    if unknown not in ("fail", "skip"):  # no set: it may be unhashable
-        raise ValueError(f'load_state: unknown must be "fail" or "skip", got {quoted(unknown)}')
+    check_choice("load_state", "unknown", unknown, ("fail", "skip"))
     return _load(system, _targets(system, states, unknown))
 
 

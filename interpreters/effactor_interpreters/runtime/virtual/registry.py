@@ -61,11 +61,10 @@ class VirtualActorRegistry(Messages):
         idle_seconds: float | None = None,
     ) -> None:
         check_type("VirtualActorRegistry", "system", system, ActorSystem, "an ActorSystem")
-        if store is not None and not isinstance(store, RegistryStore):  # pyright: ignore[reportUnnecessaryIsInstance]
-            made = f"; write {store.__name__}()" if isinstance(store, type) else ""
-            raise TypeError(
-                f"VirtualActorRegistry: store must be a RegistryStore, got {quoted(store)}{made}"
-            )
+        hint = f"; write {store.__name__}()" if isinstance(store, type) else ""
+        check_type(
+            "VirtualActorRegistry", "store", store, RegistryStore | None, "a RegistryStore", hint
+        )
         idle = None
         if idle_seconds is not None:
             if number("VirtualActorRegistry", "idle_seconds", idle_seconds) == 0:

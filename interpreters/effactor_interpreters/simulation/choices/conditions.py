@@ -6,11 +6,10 @@ import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
-from effactor._arguments import number
-from effactor._quoting import quoted
+from effactor._arguments import check_choice, check_type, number
 from effactor.faults._budget import Faults, check_faults
 from effactor.faults._fault import KINDS, Kind
-from effactor_interpreters.simulation.events.in_flight import Order, check_delivery
+from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -157,18 +156,14 @@ def conditions_of(
         faults: What may go wrong, or None.
     """
     number(where, "jitter", jitter, kind="part of a sleep's time, such as 0.1", most=_MOST_JITTER)
-    if order not in TASK_ORDERS:
-        raise ValueError(f'{where}: order must be "any" or "asyncio", got {quoted(order)}')
+    check_choice(where, "order", order, TASK_ORDERS)
     if max_delay != math.inf:
         number(where, "max_delay", max_delay, others=", or math.inf")
     check_faults(where, faults)
-    check_delivery(where, delivery)
-    for name, flag in (("lossy", lossy), ("duplicating", duplicating)):
-        if not isinstance(flag, bool):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(
-                f"{where}: {name} must be True or False, got {quoted(flag)}; for a bounded "
-                "number of faults write faults=Faults(...)"
-            )
+    check_choice(where, "delivery", delivery, ORDERS)
+    hint = "; for a bounded number of faults write faults=Faults(...)"
+    check_type(where, "lossy", lossy, bool, "True or False", hint)
+    check_type(where, "duplicating", duplicating, bool, "True or False", hint)
     return Conditions(delivery, lossy, duplicating, faults, round(jitter, 3), order, max_delay)
 
 

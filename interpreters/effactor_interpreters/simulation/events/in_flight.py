@@ -11,7 +11,6 @@ from collections import deque
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, get_args
 
-from effactor._quoting import quoted
 from effactor_interpreters.runtime.messages.system_messages import START, SystemMessage
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
@@ -36,13 +35,6 @@ if TYPE_CHECKING:
 
 Order: TypeAlias = Literal["fifo", "causal", "unordered"]
 ORDERS: Final[tuple[Order, ...]] = get_args(Order)
-
-
-def check_delivery(where: str, delivery: object) -> None:
-    """Refuse an order that does not exist."""
-    if delivery not in ORDERS:
-        known = ", ".join(f'"{order}"' for order in ORDERS)
-        raise ValueError(f"{where}: delivery must be one of {known}, got {quoted(delivery)}")
 
 
 def any_of(line: list[Delivery]) -> list[Delivery]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
+from effactor._arguments import check_callable
 from effactor._quoting import Redact, quoted, without
 from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import for_notebooks
@@ -400,11 +401,8 @@ def explore(
     plan = strategy_of("explore", strategy, seed, reduces=conditions.reduces)
     check_jobs("explore", jobs, strategy, plan)
     check_budget("explore", budget)
-    if progress is not None and not callable(progress):
-        raise TypeError(
-            "explore: progress must be a function of the number of runs and of steps, got "
-            f"{quoted(progress)}"
-        )
+    expected = "a function of the number of runs and of steps"
+    check_callable("explore", "progress", progress, expected, optional=True)
     deadline = None if budget is None else perf_counter() + budget
 
     trials = Trials(scenario, seed, max_steps, conditions, audited)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, ov
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._arguments import check_choice
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
 from effactor_interpreters.simulation.choices.script import (
@@ -353,8 +353,7 @@ def replay(
     """
     scenario = as_scenario("replay", scenario)
     check_count("replay", "max_steps", max_steps)
-    if mode not in {"strict", "guided"}:
-        raise ValueError(f'replay: mode must be "strict" or "guided", got {quoted(mode)}')
+    check_choice("replay", "mode", mode, ("strict", "guided"))
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
     again = partial(
         repeat,

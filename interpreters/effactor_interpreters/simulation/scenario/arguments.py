@@ -7,6 +7,7 @@ from functools import partial, update_wrapper
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._names import name_of
@@ -102,10 +103,7 @@ def paths(where: str, refs: Any, argument: str = "reads") -> tuple[str, ...]:
         refs = (refs,)
     found: list[str] = []
     for ref in refs:
-        if not isinstance(ref, ActorRef):
-            raise TypeError(
-                f"{where}: {argument} must be refs of actors, as in (account,), got {quoted(ref)}"
-            )
+        check_type(where, argument, ref, ActorRef, "refs of actors, as in (account,)")
         found.append(ref.path)
     return tuple(found)
 

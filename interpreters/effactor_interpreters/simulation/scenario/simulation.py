@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor._arguments import number, seconds
-from effactor._quoting import quoted
+from effactor._arguments import check_callable, number, seconds
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import SpawnOptions, props
 from effactor.errors import ActorNotFound, Deadlock, Livelock
@@ -404,11 +403,8 @@ class Simulation(Oracles, metaclass=_SimulationType):
             value_or_function: The value that calls return. It can also be a function that is called
                 instead, with the same arguments (without `self`), or an exception to raise.
         """
-        if not callable(function):
-            raise TypeError(
-                "sim.answer: function must be the function that programs call with free_call, got "
-                f"{quoted(function)}"
-            )
+        expected = "the function that programs call with free_call"
+        check_callable("sim.answer", "function", function, expected)
         self._world.answers[function] = value_or_function
 
     def crash(self, ref: ActorRef[Any]) -> None:
