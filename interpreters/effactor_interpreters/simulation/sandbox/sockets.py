@@ -46,7 +46,6 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import WeakValueDictionary
 
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
 from effactor_interpreters.simulation.sandbox.guard import escape
 from effactor_interpreters.simulation.sandbox.patches import current_world
 
@@ -276,7 +275,7 @@ class MemorySocket(socket.socket):
         return words.replace("{here}", here).replace("{there}", there)
 
     def _arrive(self, packet: Packet) -> None:
-        self._touch()
+        self._network.world.used_outside()
         packet.words, packet.size = self._words(), self._in_flight  # more may have been sent
         self._in_flight -= _CUTS[packet.cut](self._in_flight)
         if packet.cut:
@@ -305,13 +304,9 @@ class MemorySocket(socket.socket):
         self._in_flight += len(data)
         self.poll()
 
-    def _touch(self) -> None:
-        if self._network.world.footprints is not None:
-            self._network.world.footprints.write(OUTSIDE)
-
     def _check(self, code: int = 0) -> None:
         """Begin a call: raise the error of that number, or that of a closed socket."""
-        self._touch()
+        self._network.world.used_outside()
         if code or self._fd < 0:
             raise _failure(errno.EBADF if self._fd < 0 else code)
 
@@ -452,7 +447,7 @@ class MemorySocket(socket.socket):
     def _real_close(self) -> None:
         if self._fd < 0:
             return
-        self._touch()
+        self._network.world.used_outside()
         self._network.sockets.pop(self._fd, None)
         if peer := self._peer():
             if self._unread or self._options.get((SOL_SOCKET, socket.SO_LINGER)) == _NO_LINGER:

@@ -71,7 +71,7 @@ from effactor_interpreters.simulation.events.wake_ups import WakeUp, WakeUps, pl
 from effactor_interpreters.simulation.faults.actions import capacity_of
 from effactor_interpreters.simulation.faults.crashes import Crashes
 from effactor_interpreters.simulation.faults.injection import FaultInjector
-from effactor_interpreters.simulation.footprints.footprint import CLOCK, SPINNING, process
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, OUTSIDE, SPINNING, process
 from effactor_interpreters.simulation.footprints.tracked import (
     TrackedCells,
     TrackedDeadLetters,
@@ -684,6 +684,11 @@ class SimulatedWorld:
     def found_closed(self, cell: Cell) -> None:
         """Record that somebody has found out that *cell* accepts no messages any more."""
         self.looked_at(cell)
+
+    def used_outside(self) -> None:
+        """Record that this step has used the network."""
+        if self.footprints is not None:
+            self.footprints.write(OUTSIDE)
 
     def looked_at(self, cell: Cell) -> None:
         """Record that what happens now depends on the state of *cell*."""
