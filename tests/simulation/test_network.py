@@ -194,6 +194,18 @@ async def flow_control() -> Any:
         return done, await reader.read()
 
 
+async def reset_while_blocked() -> Any:
+    one, other = pair()
+    _, writer = await asyncio.open_connection(sock=one)
+    transport: Any = writer.transport
+    transport.pause_reading()
+    writer.write(bytes(1 << 24))
+    other.close()
+    with pytest.raises(ConnectionError) as caught:
+        await writer.drain()
+    return caught.type, transport.get_write_buffer_size()
+
+
 async def unix_sockets() -> Any:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "s")
@@ -245,7 +257,17 @@ async def with_anyio() -> Any:
 @pytest.mark.skipif(sys.platform != "linux", reason="compares with this machine's sockets")
 @pytest.mark.parametrize(
     "scenario",
-    [turns, closes, addresses, raw_sockets, flow_control, unix_sockets, upgrade_to_tls, with_anyio],
+    [
+        turns,
+        closes,
+        addresses,
+        raw_sockets,
+        flow_control,
+        reset_while_blocked,
+        unix_sockets,
+        upgrade_to_tls,
+        with_anyio,
+    ],
 )
 def test_the_default_schedule_does_what_real_sockets_do(scenario: Any) -> None:
     assert default_run(scenario) == asyncio.run(scenario())

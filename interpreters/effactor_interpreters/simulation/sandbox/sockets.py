@@ -35,11 +35,11 @@ import gc
 import os
 import socket
 import struct
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count, cycle
-from pathlib import Path
+from os import access, unlink  # before a test replaces them, to forbid calls that block
 from selectors import EVENT_READ, EVENT_WRITE, SelectorKey, SelectSelector
 from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -181,7 +181,8 @@ class Network(SelectSelector):
         for each in list(self.sockets.values()):
             each.close()
         for path in self.files:
-            Path(path).unlink(missing_ok=True)
+            with suppress(FileNotFoundError):
+                unlink(path)  # noqa: PTH108
         if self._collects:
             gc.enable()
 
@@ -404,7 +405,7 @@ class MemorySocket(socket.socket):
         found = [each for each in bound if each._backlog is not None and each._answers(address)]
         if not found:
             network.refused[self._server] = None
-            code = errno.ENOENT if isinstance(address, str) and not Path(address).exists() else code
+            code = errno.ENOENT if isinstance(address, str) and not access(address, 0) else code
         elif network.fault("refuse", self._server, "") is None:
             code = 0
             found[0]._admit(self, address)
@@ -465,12 +466,13 @@ class MemorySocket(socket.socket):
     def send(self, data: Any, flags: int = 0, /) -> int:
         if flags & socket.MSG_OOB:
             raise escape("socket.send with MSG_OOB")
-        peer, view = self._peer(), memoryview(data).cast("B")
+        # No view in a variable: a traceback would keep it, and the caller's buffer could not shrink.
+        peer, size = self._peer(), memoryview(data).nbytes
         is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
         self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
-        if self._room() < (1 if self._timeout == 0 else len(view)):
+        if self._room() < (1 if self._timeout == 0 else size):
             raise self._would_block("send")
-        sent = bytes(view[: self._room()])
+        sent = bytes(memoryview(data).cast("B")[: self._room()])
         if sent and peer:
             lost = self._network.fault("reset", self._server, "", "half")
             if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
@@ -510,9 +512,8 @@ class MemorySocket(socket.socket):
         return data
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
-        view = memoryview(buffer).cast("B")
-        data = self.recv(nbytes or len(view), flags)
-        view[: len(data)] = data
+        data = self.recv(nbytes or memoryview(buffer).nbytes, flags)
+        memoryview(buffer).cast("B")[: len(data)] = data
         return len(data)
 
     # ------------------------------------------------------------ properties
