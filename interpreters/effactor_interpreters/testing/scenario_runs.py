@@ -421,12 +421,14 @@ def _quiet(item: pytest.Function) -> Generator[None]:
 def _without_remains(item: pytest.Function) -> Generator[None]:
     """Collect the sockets and coroutines of runs that were cut short, without their warnings."""
     hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    gc.freeze()  # so that the collection looks only at what the runs have made
     try:
         with warnings.catch_warnings(record=True):
             yield
             renew(item)
             gc.collect()
     finally:
+        gc.unfreeze()
         sys.unraisablehook = hook
 
 
