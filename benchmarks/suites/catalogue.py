@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 _ASYNCIO: Final = "pytest-asyncio==1.5.0 "
+_SCOPE: Final = "-o asyncio_default_fixture_loop_scope=function"  # else pytest-asyncio warns
 
 
 @dataclass(frozen=True)
@@ -30,7 +31,7 @@ SUITES: Final = (
         "aiocache",
         "0.12.3",
         _ASYNCIO + "aiohttp aiomcache marshmallow<4 msgpack pytest-mock redis<6",
-        "tests/ut -o asyncio_default_fixture_loop_scope=function",
+        f"tests/ut {_SCOPE}",
         "unit tests",
     ),
     Suite("aiofiles", "25.1.0"),
@@ -56,7 +57,7 @@ SUITES: Final = (
         "tasks, locks, threads, streams",
     ),
     Suite("asgiref", "3.14.0"),
-    Suite("async-lru", "2.5.0", _ASYNCIO + "pytest-timeout"),
+    Suite("async-lru", "2.5.0", _ASYNCIO + "pytest-timeout", f"tests {_SCOPE}"),
     Suite("async-timeout", "5.0.1"),
     Suite("janus", "2.1.1"),
     Suite(

@@ -165,7 +165,7 @@ def test_uuid1_tells_the_virtual_time_and_is_unique_within_a_step() -> None:
 REFUSED: dict[str, Callable[[], Any]] = {
     "Thread.start": lambda: threading.Thread(target=print).start(),
     "subprocess.Popen": lambda: subprocess.run([sys.executable, "-V"], check=True),
-    "socket.getfqdn": lambda: by_name.getfqdn("localhost"),
+    "socket.fromfd": lambda: by_name.fromfd(0, 0, 0),
     "os.system": lambda: os.system("true"),  # noqa: S605, S607  # pyright: ignore[reportDeprecated]
     "os._exit": lambda: os._exit(0),
     "os.execv": lambda: os.execv(sys.executable, [sys.executable, "-V"]),  # noqa: S606

@@ -303,6 +303,8 @@ def test_names_are_looked_up_in_memory() -> None:
         address: Any = (await loop.getaddrinfo("api.example.com", 443))[0][4]
         assert address[0] == socket.gethostbyname("api.example.com") != socket.gethostbyname("db")
         assert await loop.getnameinfo(address, socket.NI_NUMERICSERV) == ("api.example.com", "443")
+        assert socket.getfqdn(address[0]) == "api.example.com"
+        assert socket.getfqdn() == "localhost"
         assert socket.getaddrinfo("localhost", 1, socket.AF_INET6)[0][4] == ("::1", 1, 0, 0)
         with pytest.raises(socket.gaierror):
             await asyncio.open_connection("x.invalid", 80)

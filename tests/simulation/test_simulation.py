@@ -1066,7 +1066,7 @@ def test_predicates_are_functions() -> None:
 def test_a_swallowed_escape_in_the_scenario_itself_is_found() -> None:
     def scenario(_sim: Simulation) -> None:
         try:
-            socket.getfqdn("localhost")
+            socket.fromfd(0, socket.AF_INET, socket.SOCK_STREAM)
         except EscapedEffect:
             pass
 

@@ -7,7 +7,7 @@ from datetime import datetime
 from os import urandom
 from random import Random, random
 from secrets import token_hex
-from socket import getfqdn
+from socket import fromfd
 from time import monotonic, sleep, time
 from uuid import uuid1, uuid4
 
@@ -15,7 +15,7 @@ __all__ = [
     "Random",
     "datetime",
     "dt",
-    "getfqdn",
+    "fromfd",
     "monotonic",
     "random",
     "sleep",

@@ -138,27 +138,19 @@ def marked(item: pytest.Item) -> dict[str, Any]:
     """
     from effactor_interpreters.simulation.exploration.explore import explore
 
-    known = [
-        name
-        for name in inspect.signature(explore).parameters
-        if name not in {"scenario", "progress"}
-    ]
+    parameters = inspect.signature(explore).parameters
+    known = [name for name in parameters if name not in {"scenario", "progress"}]
     arguments: dict[str, Any] = {}
     for mark in reversed(list(item.iter_markers("explore"))):
         if mark.args:
-            msg = (
-                "pytest.mark.explore takes arguments by name only, as in "
-                f"explore(schedules=2000), got {mark.args[0]!r}"
-            )
-            pytest.fail(msg, pytrace=False)
+            said = f"by name only, as in explore(schedules=2000), got {mark.args[0]!r}"
+            pytest.fail(f"pytest.mark.explore takes arguments {said}", pytrace=False)
         for name in mark.kwargs:
             if name not in known:
                 near = difflib.get_close_matches(name, known, 1)
                 hint = f"did you mean {near[0]}? " if near else ""
-                msg = (
-                    f"pytest.mark.explore has no argument {name!r}; {hint}it has {', '.join(known)}"
-                )
-                pytest.fail(msg, pytrace=False)
+                said = f"has no argument {name!r}; {hint}it has {', '.join(known)}"
+                pytest.fail(f"pytest.mark.explore {said}", pytrace=False)
         arguments |= mark.kwargs
     return arguments
 

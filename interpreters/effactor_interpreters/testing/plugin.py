@@ -85,8 +85,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         )
     options = item.config.option
     asked = takes_sim or (is_async and item.get_closest_marker("explore") is not None)
-    if asked or (is_async and (options.explore or options.effactor_replay)):
-        from effactor_interpreters.testing.scenario_runs import run_test, set_up
+    if not (asked or options.explore or options.effactor_replay):
+        return
+    if asked or is_async or (_hides_async(item.obj) and _runs_asyncio(item.obj)):
+        from effactor_interpreters.testing.scenario_runs import run_test
+        from effactor_interpreters.testing.scenarios import set_up
 
         finding = item.stash[_FINDING] = Finding()
         vars(item)["setup"] = partial(set_up, item, finding, asked=asked)
@@ -100,6 +103,12 @@ def _hides_async(test: Any) -> bool:
     test = unwrap(test.hypothesis.inner_test if hasattr(test, "hypothesis") else test)
     inner = [cell.cell_contents for cell in getattr(test, "__closure__", None) or ()]
     return any(map(iscoroutinefunction, [test, *inner]))
+
+
+def _runs_asyncio(test: Any) -> bool:
+    """Tell whether a wrapper runs a loop of asyncio. That of trio, say, would wait for ever."""
+    names = getattr(getattr(test, "__code__", None), "co_names", ())
+    return "run_until_complete" in names or {"asyncio", "run"} <= {*names}
 
 
 @pytest.hookimpl(optionalhook=True, tryfirst=True)

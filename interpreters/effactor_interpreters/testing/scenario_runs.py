@@ -25,12 +25,11 @@ import warnings
 from contextlib import contextmanager, nullcontext, redirect_stdout
 from dataclasses import replace
 from functools import partial
-from io import StringIO
+from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from typing_extensions import override
 
 from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
 from effactor_interpreters.simulation.choices.conditions import CALM, conditions_of
@@ -45,13 +44,7 @@ from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
 from effactor_interpreters.testing.regressions import Entry, kept
-from effactor_interpreters.testing.scenarios import (
-    AsyncFixtures,
-    make_shared,
-    needs_own_loop,
-    renew,
-    scenario_of,
-)
+from effactor_interpreters.testing.scenarios import renew, scenario_of, set_up_live
 from effactor_interpreters.testing.session_summary import Finding, Progress
 
 if TYPE_CHECKING:
@@ -64,19 +57,6 @@ _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 
 _CONTROLS: Final = 20
 """Seeds with which the default order is tried: a test may fail with most random numbers."""
-
-
-def set_up(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
-    """Set a test up that is to run in many schedules."""
-    if reason := needs_own_loop(item, asked=asked):
-        finding.counted, finding.reason = "not explored", reason
-        _set_up_live(item)
-        return
-    plugins = item.config.pluginmanager
-    if not plugins.has_plugin("effactor-async-fixtures"):
-        plugins.register(AsyncFixtures(), "effactor-async-fixtures")
-    vars(item).setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
-    make_shared(item)
 
 
 def run_test(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
@@ -122,7 +102,7 @@ def run_test(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
             finding.failed.append(Entry(failure.token, test, _said(failure.error)))
         _fail(item, scenario, failure, settings, finding)
     elif finding.counted == "not explored" and not has_passed:
-        _set_up_live(item)
+        set_up_live(item)
         item.runtest()
 
 
@@ -157,14 +137,6 @@ def _no_finding(
         if more and not (has_passed or run.recorded.drew):
             break
     return reason, said
-
-
-def _set_up_live(item: pytest.Function) -> None:
-    """Set a test up as pytest does without this plugin."""
-    del vars(item)["setup"], vars(item)["runtest"]
-    # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
-    item.fixturenames = list(item.fixturenames)
-    item.setup()
 
 
 def _kept(item: pytest.Function, test: str, finding: Finding) -> list[Entry]:
@@ -203,18 +175,14 @@ def _explore(
             finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
             settings = {**settings, "jobs": 1}
     progress = _progress(item, settings)
-    why = ""
     try:
         verdict = explore(scenario, progress=progress, **settings)
     except (TypeError, ValueError) as error:
         # About the arguments: what the test itself raises is in the verdict.
-        why = f"pytest.mark.explore: {error}"
-        verdict = None
+        raise pytest.fail.Exception(f"pytest.mark.explore: {error}", pytrace=False) from None
     finally:
         if progress is not None:
             progress.end()
-    if verdict is None:
-        pytest.fail(why, pytrace=False)
     finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
     finding.notes += [
         f"{item.nodeid}: {name!r} is undecided in {count:,} of {verdict.runs:,} schedules"
@@ -274,14 +242,10 @@ def _replay(
     try:
         run = replay(scenario, token, max_steps=settings.get("max_steps", MAX_STEPS))
     except BadToken as error:
-        why = f"--effactor-replay: {error}"
-    else:
-        if run.error is None:
-            finding.notes.append(f"{item.nodeid}: no failure in the schedule of {token}")
-        else:
-            _raise(item, replace(failure_of(run, scenario), token=token), run.error, finding)
-        return
-    pytest.fail(why, pytrace=False)
+        raise pytest.fail.Exception(f"--effactor-replay: {error}", pytrace=False) from None
+    if run.error is not None:
+        _raise(item, replace(failure_of(run, scenario), token=token), run.error, finding)
+    finding.notes.append(f"{item.nodeid}: no failure in the schedule of {token}")
 
 
 def _again(
@@ -409,7 +373,7 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
     try:
-        with redirect_stdout(_Nowhere()):
+        with Path(os.devnull).open("w", encoding="utf-8") as null, redirect_stdout(null):
             yield
     finally:
         root.handlers = [*writers, *(each for each in root.handlers if each is not nowhere)]
@@ -430,11 +394,3 @@ def _without_remains(item: pytest.Function) -> Generator[None]:
     finally:
         gc.unfreeze()
         sys.unraisablehook = hook
-
-
-class _Nowhere(StringIO):
-    """Keeps nothing of what is written."""
-
-    @override
-    def write(self, text: str, /) -> int:
-        return len(text)

@@ -14,7 +14,7 @@ import shutil
 import sys
 from contextlib import contextmanager, nullcontext
 from inspect import isasyncgenfunction, iscoroutinefunction
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import pytest
 from _pytest.fixtures import resolve_fixture_function
@@ -26,7 +26,9 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
     from pathlib import Path
 
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.testing.session_summary import Finding
 
 
 # ruff: noqa: SLF001
@@ -47,7 +49,7 @@ def made_anew(item: Any) -> list[str]:
     ]
 
 
-def make_shared(item: Any) -> None:
+def _make_shared(item: Any) -> None:
     """Make the fixtures that all schedules share, as pytest would, outside of the simulation."""
     anew = made_anew(item)
     for name in item.fixturenames:
@@ -56,7 +58,28 @@ def make_shared(item: Any) -> None:
             item._request.getfixturevalue(name)
 
 
-def needs_own_loop(item: Any, *, asked: bool) -> str:
+def set_up(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
+    """Set a test up that is to run in many schedules."""
+    if reason := _needs_own_loop(item, asked=asked):
+        finding.counted, finding.reason = "not explored", reason
+        set_up_live(item)
+        return
+    plugins = item.config.pluginmanager
+    if not plugins.has_plugin("effactor-async-fixtures"):
+        plugins.register(AsyncFixtures(), "effactor-async-fixtures")
+    vars(item).setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
+    _make_shared(item)
+
+
+def set_up_live(item: pytest.Function) -> None:
+    """Set a test up as pytest does without this plugin."""
+    del vars(item)["setup"], vars(item)["runtest"]
+    # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
+    item.fixturenames = list(item.fixturenames)
+    item.setup()
+
+
+def _needs_own_loop(item: Any, *, asked: bool) -> str:
     """Say why a test must not even be tried on the simulated loop; empty if it may."""
     backend: Any = "asyncio"
     if "anyio_backend" in item.fixturenames:
@@ -96,6 +119,8 @@ def fixtures(item: Any, sim: Simulation) -> Generator[None]:
     state.stack[item] = ([], None)
     renew(item)
     item.stash[SIM] = sim
+    if "sim" not in item.fixturenames:
+        cast("SimulatedLoop", asyncio.get_running_loop()).lend(sim.run_coroutine)
     failed: BaseException | None = None
     try:
         if "tmp_path" in item.fixturenames:
@@ -219,7 +244,8 @@ TestScenario: TypeAlias = "WithFixtures | Plain"
 
 def scenario_of(item: pytest.Function) -> TestScenario:
     """Make the scenario of a test."""
-    if isinstance(item, TestCaseFunction) or not set(made_anew(item)) <= {"sim"}:
+    is_plain = "sim" in item.fixturenames or iscoroutinefunction(item.obj)  # else it runs a loop
+    if isinstance(item, TestCaseFunction) or not (is_plain and set(made_anew(item)) <= {"sim"}):
         return WithFixtures(item)
     return Plain(item)
 

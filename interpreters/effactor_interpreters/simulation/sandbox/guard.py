@@ -69,7 +69,6 @@ _PROCESSES: Final = (
     *("system", "fork", "forkpty", "posix_spawn", "posix_spawnp"),
     *("execv", "execve", "_exit", "kill", "killpg"),
 )
-_SOCKET_FUNCTIONS: Final = ("gethostbyname_ex", "gethostbyaddr", "getfqdn", "fromfd")
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
 
@@ -298,7 +297,7 @@ def _guarded() -> Generator[None]:
 
 def _install(patches: Patches) -> None:
     from effactor_interpreters.simulation.sandbox import network, threads
-    from effactor_interpreters.simulation.sandbox.loop import stand_in
+    from effactor_interpreters.simulation.sandbox.loop import lend_to_tests, stand_in
 
     stand_in(patches)
     patches.put(Program, "__del__", _finalizer())
@@ -314,8 +313,7 @@ def _install(patches: Patches) -> None:
 
     for name in _SOCKET_METHODS:
         refuse(socket.socket, name)
-    for name in _SOCKET_FUNCTIONS:
-        refuse(socket, name)
+    refuse(socket, "fromfd")
     for name in _PROCESSES:
         if hasattr(os, name):
             refuse(os, name)
@@ -329,6 +327,7 @@ def _install(patches: Patches) -> None:
     refuse(asyncio, "run", advice=AWAIT_IT)
     refuse(asyncio.Runner, "run", advice=AWAIT_IT)
     refuse(asyncio.BaseEventLoop, "run_until_complete", advice=AWAIT_IT)
+    lend_to_tests(patches)
     threads.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.
     loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"

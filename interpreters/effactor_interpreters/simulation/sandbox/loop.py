@@ -44,6 +44,7 @@ from asyncio import Future, Task
 from collections import deque
 from contextlib import suppress
 from functools import partial
+from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple
 from weakref import ref
 
@@ -60,6 +61,7 @@ from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT, Virtua
 from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users
 from effactor_interpreters.simulation.sandbox.network import NetworkLoop
+from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
@@ -230,6 +232,24 @@ def stand_in(patches: Patches) -> None:
         patches.put(asyncio, "eager_task_factory", _EAGERLY)
 
 
+def lend_to_tests(patches: Patches) -> None:
+    """Give the simulated loop to a fixture or decorator that makes or runs a loop of its own."""
+
+    def replace(owner: Any, name: str, lent: Callable[..., Any]) -> None:
+        def call(*args: Any, **kwargs: Any) -> Any:
+            world = current_world()
+            if world is None or not world.loop().is_lent:
+                return real(*args, **kwargs)
+            return lent(world.loop(), *args)
+
+        if real := getattr(owner, name, None):
+            patches.put(owner, name, call)
+
+    replace(asyncio, "run", SimulatedLoop.run_until_complete)
+    for policy in ("BaseDefaultEventLoopPolicy", "_BaseDefaultEventLoopPolicy"):  # from 3.14 on
+        replace(vars(asyncio.events).get(policy), "new_event_loop", lambda loop, _: loop)
+
+
 if sys.version_info >= (3, 12):
     _EAGERLY: Final = asyncio.create_eager_task_factory(SimulatedTask)
 
@@ -250,6 +270,7 @@ class SimulatedLoop(NetworkLoop):
     _current_handle = _default_executor = None
     _executor_shutdown_called = False
     _signals: frozenset[int] = frozenset()
+    _runner: Any = None
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
@@ -278,6 +299,21 @@ class SimulatedLoop(NetworkLoop):
     def has_callbacks(self) -> bool:
         """Whether `run_ready` has left any."""
         return bool(self.ready or self._in_turn)
+
+    def lend(self, runner: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
+        """Let a test run, stop and close this loop as its own; *runner* runs a coroutine."""
+        self._runner, stopped = runner, asyncio.Event()
+        vars(self).update(stop=stopped.set, close=lambda: None)
+        vars(self).update(run_forever=lambda: self.run_until_complete(stopped.wait()))
+
+    @property
+    def is_lent(self) -> bool:
+        """Whether the caller may run this loop: it was lent, and no task or thread of it calls."""
+        return (
+            bool(self._runner)
+            and not current_tasks.get(self)
+            and self._world.threads.outbox is None
+        )
 
     def run_ready(self) -> None:
         """Run callbacks in order until only tasks and handlers are ready."""
@@ -575,7 +611,10 @@ class SimulatedLoop(NetworkLoop):
         raise escape("loop.run_forever", AWAIT_IT)
 
     @override
-    def run_until_complete(self, future: Any) -> NoReturn:
+    def run_until_complete(self, future: Any) -> Any:
+        if self.is_lent:
+            is_coroutine = isinstance(future, CoroutineType)
+            return self._runner(future if is_coroutine else asyncio.wait_for(future, None))
         if asyncio.iscoroutine(future):
             future.close()  # otherwise, Python warns that it was never awaited
         raise escape("loop.run_until_complete", AWAIT_IT)

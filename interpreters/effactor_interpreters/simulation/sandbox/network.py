@@ -98,8 +98,10 @@ def _name_of(network: sockets.Network, address: Any, flags: int) -> tuple[str, s
     return host if flags & socket.NI_NUMERICHOST else names.get(host, host), port
 
 
-def _host_of(network: sockets.Network, name: str) -> Any:
-    return _lookup(network, name, 0, socket.AF_INET)[0][4][0]
+def _host(network: sockets.Network, name: str) -> tuple[str, list[str], list[str]]:
+    """Stand for `gethostbyaddr`, which `getfqdn` calls, and for `gethostbyname_ex`."""
+    address = _lookup(network, name, 0)[0][4]
+    return _name_of(network, address, 0)[0], [], [address[0]]
 
 
 def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
@@ -176,7 +178,9 @@ def install(patches: Patches) -> None:
     replace(socket, "socketpair", _pair)
     replace(_socket, "getaddrinfo", _lookup)  # below `socket.getaddrinfo`, which tests replace
     replace(socket, "getnameinfo", _name_of)
-    replace(socket, "gethostbyname", _host_of)
+    replace(socket, "gethostbyname", lambda network, name: _host(network, name)[2][0])
+    replace(socket, "gethostbyname_ex", _host)
+    replace(socket, "gethostbyaddr", _host)
     replace(select, "select", _select_now)
     replace(select, "poll", _Poll)
     # Another loop can be made, so that the attempt to run it gets its own advice.
