@@ -150,8 +150,9 @@ async def test_shared(shared):
 def once():
     yield []
 
-async def test_process(once):
+async def test_process(once, tmp_path):
     once.append(1)
+    (tmp_path / "new").mkdir()
     assert os.system("") == 0 and once == [1]
 
 class TestCase(unittest.IsolatedAsyncioTestCase):
@@ -177,7 +178,7 @@ async def test_loop(): assert not is_simulated()
 async def test_long():
     for _ in range(10_100): await asyncio.sleep(1e-9)
 
-def runs(test): return lambda: asyncio.run(test())
+def runs(test): return lambda: test().close()
 
 @runs
 async def test_hidden(): ...
@@ -204,6 +205,53 @@ async def test_asks(): os.system("")
             "  test_it.py::test_loop: AssertionError: *",
         ]
     )
+
+
+def test_a_decorator_or_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
+    body = f"""{BANK}
+async def pay_twice():
+    bank = Bank()
+    await asyncio.gather(bank.withdraw(10), bank.withdraw_later(10))
+    assert bank.balance == 80
+
+def runs(test): return lambda: asyncio.run(test())
+
+@runs
+async def test_hidden(): await pay_twice()
+
+@pytest.fixture
+def loop():
+    loop = asyncio.new_event_loop()
+    yield loop
+    loop.run_until_complete(loop.create_task(asyncio.sleep(1)))
+    loop.call_soon(loop.stop)
+    loop.run_forever()
+    loop.close()
+
+async def test_own_loop(loop):
+    assert loop is asyncio.get_running_loop()
+    await pay_twice()
+
+@pytest.mark.explore
+async def test_nested(loop): loop.run_until_complete(pay_twice())
+"""
+    result = session(body, *AUTO, "--explore", FEW)
+    result.assert_outcomes(failed=3)
+    result.stdout.fnmatch_lines(["E *90 == 80", "E *90 == 80", "E *loop.run_until_complete at *"])
+
+
+def test_a_global_lock_is_not_bound_to_the_loop_of_one_schedule(session: Session) -> None:
+    body = """
+import asyncio
+lock = asyncio.Lock()
+
+async def use():
+    async with lock: await asyncio.sleep(1)
+
+@pytest.mark.explore
+async def test_uses(): await asyncio.gather(use(), use())
+"""
+    session(body, FEW).assert_outcomes(passed=1)
 
 
 def test_the_counts_of_many_tests_are_short_also_with_several_processes(session: Session) -> None:

@@ -7,6 +7,7 @@ before a test needs it.
 from __future__ import annotations
 
 from functools import partial
+from gc import get_referents
 from inspect import iscoroutinefunction, unwrap
 from typing import TYPE_CHECKING, Any
 
@@ -101,7 +102,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def _hides_async(test: Any) -> bool:
     """Tell whether a function wraps an async one, with or without `functools.wraps`."""
     test = unwrap(test.hypothesis.inner_test if hasattr(test, "hypothesis") else test)
-    inner = [cell.cell_contents for cell in getattr(test, "__closure__", None) or ()]
+    inner = get_referents(*getattr(test, "__closure__", None) or ())
     return any(map(iscoroutinefunction, [test, *inner]))
 
 

@@ -22,10 +22,9 @@ import re
 import shlex
 import sys
 import warnings
-from contextlib import contextmanager, nullcontext, redirect_stdout
+from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -54,6 +53,9 @@ if TYPE_CHECKING:
 
 _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 """Properties that one test of the suite is to fulfil, and not each."""
+
+_NOWHERE: Final = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False)
+"""Never closed: a handler of logging may keep it."""
 
 _CONTROLS: Final = 20
 """Seeds with which the default order is tried: a test may fail with most random numbers."""
@@ -373,12 +375,12 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
     try:
-        with Path(os.devnull).open("w", encoding="utf-8") as null, redirect_stdout(null):
+        with redirect_stdout(_NOWHERE), redirect_stderr(_NOWHERE):
             yield
     finally:
         root.handlers = [*writers, *(each for each in root.handlers if each is not nowhere)]
-        if caplog is not None:
-            caplog.clear()
+        for handler in (reported.caplog_handler, reported.report_handler) if reported else ():
+            handler.clear()
 
 
 @contextmanager

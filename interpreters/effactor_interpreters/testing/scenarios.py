@@ -76,6 +76,7 @@ def set_up_live(item: pytest.Function) -> None:
     del vars(item)["setup"], vars(item)["runtest"]
     # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
     item.fixturenames = list(item.fixturenames)
+    _empty_tmp_path(item)
     item.setup()
 
 
@@ -123,8 +124,7 @@ def fixtures(item: Any, sim: Simulation) -> Generator[None]:
         cast("SimulatedLoop", asyncio.get_running_loop()).lend(sim.run_coroutine)
     failed: BaseException | None = None
     try:
-        if "tmp_path" in item.fixturenames:
-            _empty(item._request.getfixturevalue("tmp_path"))
+        _empty_tmp_path(item)
         pytest.Function.setup(item)
         yield
     except BaseException as error:
@@ -140,8 +140,10 @@ def fixtures(item: Any, sim: Simulation) -> Generator[None]:
         raise failed
 
 
-def _empty(folder: Any) -> None:
-    for path in folder.iterdir():
+def _empty_tmp_path(item: Any) -> None:
+    if "tmp_path" not in item.fixturenames:
+        return
+    for path in item._request.getfixturevalue("tmp_path").iterdir():
         if path.is_dir() and not path.is_symlink():
             shutil.rmtree(path)
         else:

@@ -269,6 +269,15 @@ class _Locked:
             lock.effactor_holder = world.sender()
 
 
+def _unbound(real: Any) -> Any:
+    """Do not bind a lock or queue to the loop of one run: a global one is used in the next too."""
+
+    def get_loop(self: Any) -> Any:
+        return real(self) if self._loop or not current_world() else asyncio.get_running_loop()
+
+    return get_loop
+
+
 @contextmanager
 def guarded() -> Generator[None]:
     """Patch the standard library for a campaign; nested campaigns share the patches.
@@ -303,6 +312,8 @@ def _install(patches: Patches) -> None:
     patches.put(Program, "__del__", _finalizer())
     clocks.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
+    bound: Any = vars(asyncio.mixins)["_LoopBoundMixin"]
+    patches.put(bound, "_get_loop", _unbound(bound._get_loop))  # noqa: SLF001
     entropy.install(patches)
     blocking.install(patches)
     network.install(patches)
