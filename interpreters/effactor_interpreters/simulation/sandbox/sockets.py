@@ -466,7 +466,7 @@ class MemorySocket(socket.socket):
     def send(self, data: Any, flags: int = 0, /) -> int:
         if flags & socket.MSG_OOB:
             raise escape("socket.send with MSG_OOB")
-        # No view in a variable: a traceback would keep it, and the caller's buffer could not shrink.
+        # No view in a variable: a traceback would keep it, and lock the caller's buffer.
         peer, size = self._peer(), memoryview(data).nbytes
         is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
         self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
