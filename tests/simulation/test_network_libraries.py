@@ -74,7 +74,7 @@ async def with_redis() -> None:
 
     await asyncio.start_server(serve, "cache", 6379)
     async with redis.Redis(host="cache", protocol=2) as client:
-        assert await asyncio.gather(client.get("a"), client.get("b")) == [b"a", b"b"]
+        assert [*await asyncio.gather(client.get("a"), client.get("b"))] == [b"a", b"b"]
 
 
 SCENARIOS = [with_aiohttp, with_uvicorn_and_httpx, with_websockets, with_redis]
