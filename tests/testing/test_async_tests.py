@@ -456,7 +456,8 @@ async def test_sleeps(group):
     "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
 )
 def test_a_test_for_another_event_loop_runs_on_it(session: Session, backend: str) -> None:
-    pytest.importorskip("trio")
+    if "trio" in backend:
+        pytest.importorskip("trio")
     body = f"""
 import asyncio
 

@@ -371,7 +371,7 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     reported = item.config.pluginmanager.get_plugin("logging-plugin")
     caplog = reported.caplog_handler if reported and "caplog" in item.fixturenames else None
     root = logging.root
-    writers = [h for h in root.handlers if isinstance(h, logging.StreamHandler) and h is not caplog]
+    writers = [h for h in root.handlers if hasattr(h, "stream") and h is not caplog]
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
     try:
@@ -386,7 +386,8 @@ def _quiet(item: pytest.Function) -> Generator[None]:
 @contextmanager
 def _without_remains(item: pytest.Function) -> Generator[None]:
     """Collect the sockets and coroutines of runs that were cut short, without their warnings."""
-    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    hook = sys.unraisablehook
+    sys.unraisablehook = lambda _: None
     gc.freeze()  # so that the collection looks only at what the runs have made
     try:
         with warnings.catch_warnings(record=True):

@@ -232,7 +232,7 @@ def run_test_case(item: Any, sim: Simulation) -> None:
     vars(case)["subTest"] = _no_subtest
     TestCaseFunction.runtest(item)
     # unittest raises nothing: it tells pytest's item.
-    if told := vars(item).pop("_excinfo", None):
+    if told := item.__dict__.pop("_excinfo", None):
         raise told[0].value
 
 

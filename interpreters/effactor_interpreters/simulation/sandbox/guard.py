@@ -312,7 +312,7 @@ def _install(patches: Patches) -> None:
     patches.put(Program, "__del__", _finalizer())
     clocks.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
-    bound: Any = vars(asyncio.mixins)["_LoopBoundMixin"]
+    bound = sys.modules["asyncio.mixins"]._LoopBoundMixin  # noqa: SLF001
     patches.put(bound, "_get_loop", _unbound(bound._get_loop))  # noqa: SLF001
     entropy.install(patches)
     blocking.install(patches)

@@ -235,14 +235,15 @@ def stand_in(patches: Patches) -> None:
 def lend_to_tests(patches: Patches) -> None:
     """Give the simulated loop to a fixture or decorator that makes or runs a loop of its own."""
 
-    def replace(owner: Any, name: str, lent: Callable[..., Any]) -> None:
+    def replace(owner: Any, name: str, lent: Callable[[SimulatedLoop, Any], Any]) -> None:
         def call(*args: Any, **kwargs: Any) -> Any:
             world = current_world()
             if world is None or not world.loop().is_lent:
                 return real(*args, **kwargs)
             return lent(world.loop(), *args)
 
-        if real := getattr(owner, name, None):
+        real: Any = getattr(owner, name, None)
+        if real is not None:
             patches.put(owner, name, call)
 
     replace(asyncio, "run", SimulatedLoop.run_until_complete)

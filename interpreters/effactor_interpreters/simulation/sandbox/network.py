@@ -104,6 +104,10 @@ def _host(network: sockets.Network, name: str) -> tuple[str, list[str], list[str
     return _name_of(network, address, 0)[0], [], [address[0]]
 
 
+def _address_of(network: sockets.Network, name: str) -> str:
+    return _host(network, name)[2][0]
+
+
 def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
     one, other = (sockets.MemorySocket(family or sockets.AF_UNIX, *args, **kwargs) for _ in "ab")
     one.join(other)
@@ -178,7 +182,7 @@ def install(patches: Patches) -> None:
     replace(socket, "socketpair", _pair)
     replace(_socket, "getaddrinfo", _lookup)  # below `socket.getaddrinfo`, which tests replace
     replace(socket, "getnameinfo", _name_of)
-    replace(socket, "gethostbyname", lambda network, name: _host(network, name)[2][0])
+    replace(socket, "gethostbyname", _address_of)
     replace(socket, "gethostbyname_ex", _host)
     replace(socket, "gethostbyaddr", _host)
     replace(select, "select", _select_now)
