@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._arguments import check_type, count, seconds
 from effactor._lazy import public_names
@@ -21,6 +21,7 @@ from effactor.flow._arguments import is_flow
 from effactor.flow._concurrency import at_least
 from effactor.flow._flow import Flow
 from effactor.flow._loops import agent, pure
+from effactor.programs._typevars import In, Out, R, T
 
 if TYPE_CHECKING:
     from typing_extensions import TypeIs
@@ -35,10 +36,6 @@ __all__ = ["Directed", "LayerOutput", "MoASystem", "moa_layer", "moa_tree"]
 if not TYPE_CHECKING:
     __getattr__, __dir__ = public_names(__name__)
 
-R = TypeVar("R")
-T = TypeVar("T")
-In = TypeVar("In")
-Out = TypeVar("Out")
 
 Member: TypeAlias = "Callable[[], Actor[Any]] | Flow[Any, Any]"
 """A proposer or aggregator: an agent class, or a flow, such as another mixture."""

@@ -10,12 +10,13 @@ from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._spawn_options import DEFAULT, Props, props
 from effactor.actors._stopping import StopMode
+from effactor.programs._typevars import A, E, In, M, Out, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Mapping
 
     from effactor.actors._behavior import Behavior
-    from effactor.actors._envelope import Envelope, SendOptions
+    from effactor.actors._envelope import Asking, Envelope, SendOptions
     from effactor.actors._mailboxes import Mailbox
     from effactor.actors._message import Message, Query
     from effactor.actors._middleware import Middleware
@@ -27,12 +28,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.topics._topic import Subscription, Topic
 
-A = TypeVar("A")
-E = TypeVar("E")
-In = TypeVar("In")
-M = TypeVar("M")
-Out = TypeVar("Out")
-R = TypeVar("R")
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
 
@@ -294,46 +289,25 @@ class Actor(Generic[M_contra]):
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: Query[M, R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
         self,
         target: Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]],
         message: Task[In],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: M,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
-        self,
-        target: str,
-        message: Message[R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, target: str, message: Message[R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
-    def ask(
-        self,
-        target: str,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, Any]: ...
+    def ask(self, target: str, message: Any, **how: Unpack[Asking]) -> Coroutine[Any, Any, Any]: ...
     def ask(
         self,
         target: Callable[[], Actor[Any]] | ActorRef[Any] | str,
@@ -362,22 +336,10 @@ class Actor(Generic[M_contra]):
             return context.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
         return context.system.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
 
-    @overload
     def tell(
         self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
+        target: Callable[[], Actor[M]] | ActorRef[M] | str,
         message: M,
-        *,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, None]: ...
-    @overload
-    def tell(
-        self, target: str, message: Any, *, options: SendOptions | None = None
-    ) -> Coroutine[Any, Any, None]: ...
-    def tell(
-        self,
-        target: Callable[[], Actor[Any]] | ActorRef[Any] | str,
-        message: Any,
         *,
         options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, None]:

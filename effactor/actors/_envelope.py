@@ -6,7 +6,7 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, Self, final
+from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, Self, TypedDict, final
 
 from typing_extensions import override
 
@@ -278,6 +278,13 @@ class SendOptions:
     def __hash__(self) -> int:
         # Without the headers, whose values may be of any kind.
         return hash((self.id, self.correlation_id, self.priority, self.time_to_live))
+
+
+class Asking(TypedDict, total=False):
+    """Keywords of the methods that ask, for their overloads."""
+
+    timeout: float | None
+    options: SendOptions | None
 
 
 def _named(headers: Any) -> dict[str, Any]:

@@ -15,6 +15,7 @@ from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._annotations import evaluate, signature, with_priorities
 from effactor.actors._message import check_priority
+from effactor.programs._typevars import E, M, R, T
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Coroutine
@@ -25,10 +26,6 @@ if TYPE_CHECKING:
 
 Fn = TypeVar("Fn", bound=Callable[..., Any])
 S = TypeVar("S")
-M = TypeVar("M")
-R = TypeVar("R")
-E = TypeVar("E")
-T = TypeVar("T")
 
 _MARK = "__effactor_handles__"
 _ABSENT: Final[Any] = object()

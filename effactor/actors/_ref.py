@@ -37,6 +37,7 @@ from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._remote_address import remote_address
 from effactor.errors import UnboundRef
+from effactor.programs._typevars import E, In, Out, R, T
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -51,12 +52,7 @@ if TYPE_CHECKING:
     from effactor.programs._replies import Replies
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
-R = TypeVar("R")
-T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
-E = TypeVar("E")
-In = TypeVar("In")
-Out = TypeVar("Out")
 
 StopManner = Literal["graceful", "current", "now"]
 

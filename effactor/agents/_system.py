@@ -7,7 +7,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Self, TypeAlias
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from typing_extensions import TypeVar, Unpack, override
+from typing_extensions import Unpack, override
 
 from effactor._arguments import check_type, seconds
 from effactor._arguments import count as a_count
@@ -16,6 +16,7 @@ from effactor.agents._run import AgentRun
 from effactor.agents._task import Task
 from effactor.flow._arguments import a_flow, a_function
 from effactor.programs._operation import check_spawn
+from effactor.programs._typevars import In, M, Out
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
@@ -30,9 +31,6 @@ if TYPE_CHECKING:
     from effactor.flow._flow import Flow
     from effactor.programs._program import Program
 
-In = TypeVar("In")
-M = TypeVar("M")
-Out = TypeVar("Out")
 
 Catalogue: TypeAlias = "list[tuple[ActorRef[Any], AgentCard]]"
 """Living agents, each with its card."""

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 import click
-from typing_extensions import TypeVar
 
 import effactor.cli._console as console
 from effactor.cli._console import FINE, FOUND, WrongInput
@@ -17,11 +16,11 @@ from effactor.flow import BadFlow
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.schema import schema
+from effactor.programs._typevars import A
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-A = TypeVar("A")
 
 _FILE = click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 _REGISTRY = click.option(

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Literal, overload
 
 from returns.result import Success
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._arguments import check_callable
 from effactor._quoting import quoted
@@ -32,6 +32,7 @@ from effactor.programs._environment import free_now
 from effactor.programs._lifecycle import free_self
 from effactor.programs._sending import free_ask
 from effactor.programs._structure import a_program
+from effactor.programs._typevars import A, E, F, M, R
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -40,11 +41,6 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.programs._program import Program
 
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
-M = TypeVar("M")
-R = TypeVar("R")
 
 Outcome = Literal["ok", "fail", "info"]
 

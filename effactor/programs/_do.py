@@ -16,14 +16,11 @@ from typing_extensions import ParamSpec, TypeAliasType, TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.programs._program import Block, Program, Step
+from effactor.programs._typevars import A1, A, E, F
 
 if TYPE_CHECKING:
     from types import ModuleType
 
-A = TypeVar("A")
-E = TypeVar("E")
-F = TypeVar("F")
-A1 = TypeVar("A1")
 E1 = TypeVar("E1", default=Never)
 F1 = TypeVar("F1", default=Never)
 P = ParamSpec("P")

@@ -15,7 +15,7 @@ import effactor.programs._structure as structure
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
-from effactor.programs._typevars import E2, F2, F3, A, E, F, R
+from effactor.programs._typevars import E2, F2, F3, A, E, E_co, F, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 F_co = TypeVar("F_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
 F_contra = TypeVar("F_contra", contravariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
 G_co = TypeVar("G_co", covariant=True, default=Never)
 
 

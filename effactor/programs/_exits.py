@@ -12,9 +12,8 @@ from typing import Generic
 
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor.programs._typevars import A, E
+from effactor.programs._typevars import A, A_co, E
 
-A_co = TypeVar("A_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True)
 
 

@@ -12,7 +12,7 @@ from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._operation import Operation, R_co, a_ref, check_options
-from effactor.programs._typevars import E2, E, E_co, M
+from effactor.programs._typevars import E2, E, E_co, M, T
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
 
-T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 CREDITS = 16

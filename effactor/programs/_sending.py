@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, final, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import number, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._behavior_builder import check_become, names_of
 from effactor.programs._operation import Operation, R_co, a_ref, check_options, is_callable
-from effactor.programs._typevars import A_co, E, E_co, M, R
+from effactor.programs._typevars import A_co, E, E_co, In, M, Out, R
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,9 +26,6 @@ if TYPE_CHECKING:
     from effactor.agents._task import Assignment, Task, TaskResult
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
-
-In = TypeVar("In")
-Out = TypeVar("Out")
 
 
 @final

@@ -1,8 +1,8 @@
-"""The type variables that signatures of programs share.
+"""The type variables that signatures share.
 
-`A` and `B` are results, `E` failures, `F` effects, `M` messages and `R` replies. The numbered ones
-are for functions that take several programs. Import them at run time, so that
-`get_type_hints` finds them.
+`A` and `B` are results, `E` failures, `F` effects, `M` messages and `R` replies; `In` and `Out` are
+those of an agent, `T` items and `V` values. The numbered ones are for functions that take several
+programs. Import them at run time, so that `get_type_hints` finds them.
 """
 
 from typing import Never
@@ -28,8 +28,12 @@ F2 = TypeVar("F2")
 F3 = TypeVar("F3")
 F4 = TypeVar("F4")
 F5 = TypeVar("F5")
+In = TypeVar("In")
 M = TypeVar("M")
+Out = TypeVar("Out")
 R = TypeVar("R")
+T = TypeVar("T")
+V = TypeVar("V")
 
 A_co = TypeVar("A_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True, default=Never)

@@ -7,13 +7,14 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.stream_agents._instances as instances
 from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
+from effactor.programs._typevars import R, V
 from effactor.stream_agents._replies import Envelope
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
@@ -31,8 +32,6 @@ if TYPE_CHECKING:
     from effactor.streams._stream import Stream
     from effactor_interpreters.runtime.system.system import System
 
-V = TypeVar("V")
-R = TypeVar("R")
 
 Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
 """The values for `map` and `join`: an iterable or an async iterable."""

@@ -9,11 +9,12 @@ from contextlib import asynccontextmanager, suppress
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
+from effactor.programs._typevars import A, R, V
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._instances import yields
 from effactor.stream_agents._system import AppSystem
@@ -26,9 +27,6 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._streams import StreamT
 
-A = TypeVar("A")
-V = TypeVar("V")
-R = TypeVar("R")
 
 _ID: Final = re.compile(r"[A-Za-z0-9._:=-]{1,100}")
 

@@ -11,10 +11,9 @@ from textwrap import dedent
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_origin, get_type_hints
 
-from typing_extensions import TypeVar
-
 from effactor._quoting import quoted
 from effactor.errors import MessageDropped
+from effactor.programs._typevars import R, V
 from effactor.stream_agents._intake import Attempts, Intake
 from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
@@ -24,8 +23,6 @@ if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
     from effactor.topics._topic import Key
 
-V = TypeVar("V")
-R = TypeVar("R")
 
 _STREAMS: Final[dict[str, Any]] = {
     each.__name__: each for each in (AsyncIterable, AsyncIterator, AsyncGenerator, StreamT)

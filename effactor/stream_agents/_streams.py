@@ -11,6 +11,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
+from effactor.programs._typevars import B, V
 from effactor.stream_agents._intake import Attempts, Intake
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
@@ -22,9 +23,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._topic import Key
 
-V = TypeVar("V")
 V_co = TypeVar("V_co", covariant=True)
-B = TypeVar("B")
 
 Step: TypeAlias = "Callable[[Intake, Iterator[Any]], Iterator[Any]]"
 

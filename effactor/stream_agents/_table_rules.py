@@ -10,14 +10,11 @@ from dataclasses import dataclass, field
 from datetime import datetime  # noqa: TC003 - codecs read the types of `Entry`
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
 
-from typing_extensions import TypeVar
-
 from effactor._quoting import quoted
+from effactor.programs._typevars import V
 
 if TYPE_CHECKING:
     from effactor.topics._topic import Key
-
-V = TypeVar("V")
 
 
 class Origin(NamedTuple):

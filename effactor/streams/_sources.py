@@ -7,7 +7,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Protocol, final, overload
 
 from returns.maybe import Maybe, Some
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
@@ -17,6 +17,7 @@ from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._structure import slotted
+from effactor.programs._typevars import A, E, M
 from effactor.streams._concurrent import Throttle
 from effactor.streams._stream import Running, Stream, unacknowledged
 from effactor.topics._topic import Subscription, subscription_of
@@ -29,10 +30,6 @@ if TYPE_CHECKING:
     from effactor.errors import AskFailed
     from effactor.programs._replies import Replies as Handle
     from effactor.topics._topic import Topic
-
-A = TypeVar("A")
-E = TypeVar("E")
-M = TypeVar("M")
 
 
 def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:

@@ -18,6 +18,7 @@ from typing_extensions import TypeVar, override
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.programs._structure import FunctionValue, a_function
+from effactor.programs._typevars import E2, F2, A, B
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
@@ -25,10 +26,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.streams._ends import Sink
 
-A = TypeVar("A")
-B = TypeVar("B")
-E2 = TypeVar("E2")
-F2 = TypeVar("F2")
 A_co = TypeVar("A_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True, default=Never)
 F_co = TypeVar("F_co", covariant=True, default=Never)

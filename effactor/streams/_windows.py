@@ -12,16 +12,14 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
-from typing_extensions import TypeVar
-
 from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.programs._structure import a_function
+from effactor.programs._typevars import V
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-V = TypeVar("V")
 
 Field: TypeAlias = Any
 """A part of an item: the name of a field, or a function of the item.

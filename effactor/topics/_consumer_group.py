@@ -10,12 +10,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, final
 
-from typing_extensions import TypeVar
+from effactor.programs._typevars import M
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-
-M = TypeVar("M")
 
 
 MOST: Final = 100

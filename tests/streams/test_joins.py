@@ -171,7 +171,11 @@ def test_a_join_is_refused_at_once_if_it_makes_no_sense() -> None:
     wrong: list[tuple[dict[str, Any], type[Exception], str]] = [
         ({"on": 5, "within": 1}, TypeError, "join: on must be a function"),
         ({"on": str, "within": -1}, ValueError, "join: within must be"),
-        ({"on": str, "within": 1, "how": "right"}, ValueError, "inner, left, outer, got 'right'"),
+        (
+            {"on": str, "within": 1, "how": "right"},
+            ValueError,
+            """be "inner", "left" or "outer", got 'right'""",
+        ),
     ]
     for arguments, error, text in wrong:
         with pytest.raises(error, match=text):

@@ -10,7 +10,7 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, cast
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.errors import UnhandledEffect
@@ -19,6 +19,7 @@ from effactor.programs._environment import Sleep
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._structure import a_program
+from effactor.programs._typevars import A, E
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.operation_table import ENGINE
@@ -31,9 +32,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
 
 _LOG: Final = logging.getLogger("effactor.program")
-
-A = TypeVar("A")
-E = TypeVar("E")
 
 
 class Request:

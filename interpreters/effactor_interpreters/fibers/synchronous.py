@@ -12,8 +12,6 @@ from collections import deque
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, Never, overload
 
-from typing_extensions import TypeVar
-
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
 from effactor.programs._effects import Effect
@@ -21,6 +19,7 @@ from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program
+from effactor.programs._typevars import A
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.operation_table import ENGINE
@@ -31,7 +30,6 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
 
-A = TypeVar("A")
 
 SECOND: Final = 1_000_000_000
 """Nanoseconds: sums of them are exact, as sums of floats are not."""

@@ -5,14 +5,13 @@ from __future__ import annotations
 import types
 from typing import TYPE_CHECKING, Any, Final
 
-from typing_extensions import TypeVar, Unpack
-
 from effactor.actors._actor import Actor
 from effactor.actors._behavior_builder import becoming, check_become, names_of
 from effactor.actors._spawn_options import props
 from effactor.actors._stopping import StopMode
 from effactor.programs._operation import a_ref, check_options, check_spawn
 from effactor.programs._sending import Become, Unbecome
+from effactor.programs._typevars import A, M
 from effactor_interpreters.runtime.context.orchestration import Orchestrating, lives
 from effactor_interpreters.runtime.context.timers import ContextTimers
 from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread
@@ -27,6 +26,8 @@ from effactor_interpreters.runtime.scheduling.states import RUNNING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from typing_extensions import Unpack
+
     from effactor.actors._behavior import Behavior
     from effactor.actors._envelope import Envelope, SendOptions
     from effactor.actors._ref import ActorRef, StopManner
@@ -35,9 +36,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-A = TypeVar("A")
-M = TypeVar("M")
 
 
 def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Self, TypedDict, overload
+from typing import TYPE_CHECKING, Any, Self, overload
 
-from typing_extensions import TypeVar, Unpack, override
+from typing_extensions import Unpack, override
 
 from effactor._arguments import count
 from effactor.actors._spawn_options import props
 from effactor.programs._exits import Interrupted
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._structure import a_program
+from effactor.programs._typevars import A, In, M, Out, R
 from effactor.streams._stream import a_stream
 from effactor.topics._operations import a_topic
 from effactor.topics._topic import Topic, subscription_of
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
 
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import Asking, SendOptions
     from effactor.actors._message import Message, Query
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import SpawnOptions
@@ -47,19 +48,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World
-
-A = TypeVar("A")
-In = TypeVar("In")
-M = TypeVar("M")
-Out = TypeVar("Out")
-R = TypeVar("R")
-
-
-class Asking(TypedDict, total=False):
-    """Keywords of `ask`, for its overloads."""
-
-    timeout: float | None
-    options: SendOptions | None
 
 
 class ActorSystem:
@@ -248,16 +236,8 @@ class ActorSystem:
         found = self._system.target("ask", target)
         return await found.ask(message, timeout=timeout, options=options)
 
-    @overload
     async def tell(
-        self, target: ActorRef[M], message: M, *, options: SendOptions | None = None
-    ) -> None: ...
-    @overload
-    async def tell(
-        self, target: str, message: Any, *, options: SendOptions | None = None
-    ) -> None: ...
-    async def tell(
-        self, target: ActorRef[Any] | str, message: Any, *, options: SendOptions | None = None
+        self, target: ActorRef[M] | str, message: M, *, options: SendOptions | None = None
     ) -> None:
         """Send a message to an actor, given by its path or ref, without waiting for a reply.
 

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, overload
 
-from typing_extensions import TypeVar, Unpack
-
 from effactor._arguments import count, waiting_time
+from effactor.actors import _envelope
 from effactor.actors._spawn_options import SpawnOptions, props
 from effactor.actors._virtual import name_of
 from effactor.programs._operation import check_options
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._sending import free_ask, free_tell
+from effactor.programs._typevars import E, M, R, T
 from effactor_interpreters.runtime.messages.addresses import Address
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream, stream_to
-from effactor_interpreters.runtime.system import actor_system
 
 if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
     from effactor.actors._message import Query
@@ -28,13 +29,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.streamed_replies.stream import Stream
     from effactor_interpreters.runtime.virtual.activation import Activations
 
-M = TypeVar("M")
-R = TypeVar("R")
-T = TypeVar("T")
-E = TypeVar("E")
 
-
-class Asking(actor_system.Asking, SpawnOptions, total=False):
+class Asking(_envelope.Asking, SpawnOptions, total=False):
     """Keywords of the methods that ask, for their overloads."""
 
 

@@ -37,10 +37,10 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario, repeat
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Awaited, Run, Scenario, repeat
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -292,23 +292,7 @@ CHANGED: Final = (
 
 @overload
 def replay(
-    scenario: Program[A, Any],
-    token: str,
-    *,
-    mode: Literal["strict", "guided"] = "strict",
-    max_steps: int = MAX_STEPS,
-) -> Run[A]: ...
-@overload
-def replay(
-    scenario: Callable[[Simulation], Coroutine[Any, Any, A]],
-    token: str,
-    *,
-    mode: Literal["strict", "guided"] = "strict",
-    max_steps: int = MAX_STEPS,
-) -> Run[A]: ...
-@overload
-def replay(
-    scenario: Callable[[], Coroutine[Any, Any, A]],
+    scenario: Awaited[A],
     token: str,
     *,
     mode: Literal["strict", "guided"] = "strict",

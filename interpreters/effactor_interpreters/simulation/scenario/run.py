@@ -11,6 +11,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import error_text, quoted
 from effactor.programs._environment import decides
+from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
@@ -39,7 +40,6 @@ from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
     from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
     from effactor_interpreters.simulation.events.in_flight import Order
 
@@ -47,6 +47,12 @@ A = TypeVar("A")
 
 Scenario: TypeAlias = Callable[[Simulation], Any] | Callable[[], Any]
 """A function to simulate; its argument is called `sim`, if it has one."""
+Awaited: TypeAlias = (
+    Program[A, Any]
+    | Callable[[Simulation], Coroutine[Any, Any, A]]
+    | Callable[[], Coroutine[Any, Any, A]]
+)
+"""What a simulation runs to its end, to get a result of type `A`."""
 
 MAX_STEPS = 10_000
 """Steps after which a run counts as a livelock."""
@@ -317,35 +323,7 @@ def repeat(
 # first wins.
 @overload
 def simulate(
-    scenario: Program[A, Any],
-    seed: int = 0,
-    *,
-    order: TaskOrder = "any",
-    max_delay: float = 0.0,
-    max_steps: int = MAX_STEPS,
-    faults: Faults | None = None,
-    delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
-    jitter: float = JITTER,
-) -> Run[A]: ...
-@overload
-def simulate(
-    scenario: Callable[[Simulation], Coroutine[Any, Any, A]],
-    seed: int = 0,
-    *,
-    order: TaskOrder = "any",
-    max_delay: float = 0.0,
-    max_steps: int = MAX_STEPS,
-    faults: Faults | None = None,
-    delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
-    jitter: float = JITTER,
-) -> Run[A]: ...
-@overload
-def simulate(
-    scenario: Callable[[], Coroutine[Any, Any, A]],
+    scenario: Awaited[A],
     seed: int = 0,
     *,
     order: TaskOrder = "any",

@@ -9,7 +9,7 @@ from collections import Counter
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any
 
-from typing_extensions import TypeVar, Unpack, override
+from typing_extensions import Unpack, override
 
 from effactor._arguments import check_callable, number, seconds
 from effactor.actors._ref import ActorRef, binding_of
@@ -20,6 +20,7 @@ from effactor.programs._exits import Interrupted
 from effactor.programs._operation import a_ref, check_spawn
 from effactor.programs._program import Program
 from effactor.programs._structure import a_program
+from effactor.programs._typevars import A, M
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
@@ -42,8 +43,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
-A = TypeVar("A")
-M = TypeVar("M")
 
 _LAST_STEPS = 200
 
