@@ -27,11 +27,8 @@ from effactor.faults._budget import Faults
 from effactor_interpreters.simulation.choices.conditions import (
     MAX_DELAY,
     TASK_ORDERS,
-    Conditions,
-    TaskOrder,
-    check_reduction,
 )
-from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
+from effactor_interpreters.simulation.events.in_flight import ORDERS
 from effactor_interpreters.simulation.exploration.explore import (
     Failure,
     Verdict,
@@ -214,21 +211,12 @@ def _in_a_folder(
 def simulate(
     target: str,
     schedules: int,
-    seed: int,
-    strategy: str,
-    order: TaskOrder,
-    max_delay: float,
-    delivery: Order,
     faults: str | None,
-    max_steps: int,
-    jobs: int,
-    budget: float | None,
     html: Path | None,
     redact: re.Pattern[str] | None,
     *,
-    lossy: bool,
-    duplicating: bool,
     as_json: bool,
+    **options: Any,  # those of `explore`
 ) -> int:
     """Run a scenario under many schedules, on virtual time, until one fails.
 
@@ -246,11 +234,6 @@ def simulate(
     found = load(target)
     check_scenario(found)
     permitted = None if faults is None else faults_of(faults)
-    conditions = Conditions(delivery, lossy, duplicating, permitted)
-    try:
-        check_reduction("simulate", strategy, conditions)
-    except ValueError as error:
-        raise WrongInput(str(error)) from None
     began = time.perf_counter()
     tried = 0
     with progress(f"{target}: schedules", schedules) as show:
@@ -261,22 +244,7 @@ def simulate(
             show(runs)
 
         try:
-            verdict = explore(
-                found.value,
-                schedules,
-                seed,
-                strategy,
-                permitted,
-                order,
-                max_delay,
-                delivery=delivery,
-                lossy=lossy,
-                duplicating=duplicating,
-                max_steps=max_steps,
-                jobs=jobs,
-                budget=budget,
-                progress=count,
-            )
+            verdict = explore(found.value, schedules, faults=permitted, progress=count, **options)
         except (TypeError, ValueError) as error:
             # About the arguments: what the scenario itself raises is in the verdict.
             raise WrongInput(f"simulate: {str(error).removeprefix('explore: ')}") from None

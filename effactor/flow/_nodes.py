@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, final
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
-from effactor.errors import EffactorError
+from effactor.errors import EffactorError, with_fields
 from effactor.flow._flow import Flow, I_contra, O_co
 from effactor.flow._step_table import step
 
@@ -262,6 +262,7 @@ class Concurrency(Flow[I_contra, O_co]):
     limit: int
 
 
+@with_fields
 class BadFlow(EffactorError, ValueError):
     """A text is not a valid flow, or a flow cannot be written as text.
 
@@ -269,15 +270,14 @@ class BadFlow(EffactorError, ValueError):
         problems: The problems, each with its location.
     """
 
-    def __init__(self, problems: tuple[str, ...]) -> None:
-        super().__init__(problems)
-        self.problems = problems
+    problems: tuple[str, ...]
 
     @override
     def __str__(self) -> str:
         return "\n".join(self.problems)
 
 
+@with_fields
 class FilterFailed(EffactorError):
     """The predicate of a flow's `filter` was false.
 
@@ -285,15 +285,14 @@ class FilterFailed(EffactorError):
         value: The value that did not pass.
     """
 
-    def __init__(self, value: object) -> None:
-        super().__init__(value)
-        self.value = value
+    value: object
 
     @override
     def __str__(self) -> str:
         return f"filter: the predicate is false for {quoted(self.value)}"
 
 
+@with_fields
 class GuardFailed(EffactorError):
     """The check of a flow's `guard` returned false.
 
@@ -301,15 +300,14 @@ class GuardFailed(EffactorError):
         value: The value that did not pass.
     """
 
-    def __init__(self, value: object) -> None:
-        super().__init__(value)
-        self.value = value
+    value: object
 
     @override
     def __str__(self) -> str:
         return f"guard: the check is false for {quoted(self.value)}"
 
 
+@with_fields
 class NoBranch(EffactorError, LookupError):
     """The output of a flow has a type for which `branch` has no flow.
 
@@ -318,10 +316,8 @@ class NoBranch(EffactorError, LookupError):
         types: The types that have a branch.
     """
 
-    def __init__(self, value: object, types: tuple[type[Any], ...]) -> None:
-        super().__init__(value, types)
-        self.value = value
-        self.types = types
+    value: object
+    types: tuple[type[Any], ...]
 
     @override
     def __str__(self) -> str:
@@ -332,6 +328,7 @@ class NoBranch(EffactorError, LookupError):
         )
 
 
+@with_fields
 class LoopExhausted(EffactorError, RuntimeError):
     """A flow's loop did not end within its maximum number of rounds.
 
@@ -340,10 +337,8 @@ class LoopExhausted(EffactorError, RuntimeError):
         value: The input of the next round.
     """
 
-    def __init__(self, max_iter: int, value: object) -> None:
-        super().__init__(max_iter, value)
-        self.max_iter = max_iter
-        self.value = value
+    max_iter: int
+    value: object
 
     @override
     def __str__(self) -> str:

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 
 @final
+@structure.slotted
 class Fiber(Generic[A_co, E_co]):
     """A fork, running or ended. `program.fork()` returns it.
 
@@ -24,11 +25,9 @@ class Fiber(Generic[A_co, E_co]):
     """
 
     # Only interpreters know where it runs: *binding* is what they need for that.
-    __slots__ = ("binding", "name")
 
-    def __init__(self, name: str, binding: Any) -> None:
-        self.name: str = name
-        self.binding: Any = binding
+    name: str
+    binding: Any
 
     def join(self) -> Program[A_co, E_co]:
         """Wait for the fork and return its result.

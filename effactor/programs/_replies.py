@@ -78,6 +78,7 @@ class CloseReplies(Operation[None]):
 
 
 @final
+@structure.slotted
 class Replies(Generic[T_co, E_co]):
     """A streamed reply: the items that a handler yields for one ask.
 
@@ -90,12 +91,9 @@ class Replies(Generic[T_co, E_co]):
         stream: The interpreter's own object for the stream.
     """
 
-    __slots__ = ("message", "ref", "stream")
-
-    def __init__(self, ref: ActorRef[Any], message: Any, stream: Any) -> None:
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
-        self.stream: Any = stream
+    ref: ActorRef[Any]
+    message: Any
+    stream: Any
 
     def next(self) -> Program[Maybe[T_co], AskFailed | E_co]:
         """Wait for the next item.

@@ -189,6 +189,7 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
 
 
 @final
+@structure.slotted
 class Timer:
     """A timer of `schedule_once`, which can be cancelled. Timers are compared by identity.
 
@@ -199,12 +200,10 @@ class Timer:
     """
 
     # What is left of it, and to whom it belongs, only the interpreter knows.
-    __slots__ = ("delay", "message", "ref")
 
-    def __init__(self, delay: float, ref: ActorRef[Any], message: Any) -> None:
-        self.delay: float = delay
-        self.ref: ActorRef[Any] = ref
-        self.message: Any = message
+    delay: float
+    ref: ActorRef[Any]
+    message: Any
 
     def cancel(self) -> Program[bool]:
         """Cancel the timer, so that the message is not sent.

@@ -11,6 +11,7 @@ from effactor._quoting import quoted
 from effactor.programs._operation import Operation, a_ref
 from effactor.programs._parallel import gather
 from effactor.programs._sending import free_ask
+from effactor.programs._structure import slotted
 from effactor.topics._topic import Subscription, Topic, subscription_of
 
 if TYPE_CHECKING:
@@ -26,15 +27,13 @@ M = TypeVar("M")
 
 
 @final
+@slotted
 class Publish(Operation[None]):
     """Publish a message to a topic."""
 
-    __slots__ = ("key", "message", "topic")
-
-    def __init__(self, topic: Topic[Any], message: Any, key: Key | None) -> None:
-        self.topic: Topic[Any] = topic
-        self.message: Any = message
-        self.key: Key | None = key
+    topic: Topic[Any]
+    message: Any
+    key: Key | None
 
     @override
     def describe(self) -> str:
@@ -42,13 +41,11 @@ class Publish(Operation[None]):
 
 
 @final
+@slotted
 class Subscribers(Operation["tuple[ActorRef[Any], ...]"]):
     """List the actors of the system that receive a topic's messages without a group."""
 
-    __slots__ = ("topic",)
-
-    def __init__(self, topic: Topic[Any]) -> None:
-        self.topic: Topic[Any] = topic
+    topic: Topic[Any]
 
     @override
     def describe(self) -> str:
@@ -56,18 +53,13 @@ class Subscribers(Operation["tuple[ActorRef[Any], ...]"]):
 
 
 @final
+@slotted
 class Subscribe(Operation[None]):
     """Subscribe an actor to topics, or unsubscribe it."""
 
-    __slots__ = ("ends", "ref", "subscription")
-
-    def __init__(
-        self, subscription: Subscription[Any], ref: ActorRef[Any] | None, *, ends: bool
-    ) -> None:
-        """Keep all; a *ref* of None stands for the actor that runs the program."""
-        self.subscription: Subscription[Any] = subscription
-        self.ref: ActorRef[Any] | None = ref
-        self.ends: bool = ends
+    subscription: Subscription[Any]
+    ref: ActorRef[Any] | None  # None for the actor that runs the program
+    ends: bool
 
     @override
     def describe(self) -> str:

@@ -150,7 +150,7 @@ async def test_what_is_neither_path_nor_ref_is_refused(system: ActorSystem) -> N
     with pytest.raises(TypeError, match=r"ask: target must be a path or an ActorRef, .* spawn"):
         await system.ask(Counter, Add(1))  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
     with pytest.raises(TypeError, match="tell: target must be a path or an ActorRef, got 3"):
-        await system.tell(3, Add(1))  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
+        await system.tell(3, Add(1))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     with pytest.raises(TypeError, match="get_actor: path must be a string, got 3"):
         await system.get_actor(3)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     with pytest.raises(ValueError, match="stop: mode"):

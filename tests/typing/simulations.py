@@ -73,7 +73,7 @@ assert_type(explore(without_actors), Verdict)
 explore(loads)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 explore(draw)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 simulate(draw)  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
-simulate(count, time="real")  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
+simulate(count, time="real")  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue]
 
 
 def unfinished(sim: Simulation) -> Program[int]:

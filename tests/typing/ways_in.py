@@ -37,7 +37,7 @@ async def a_system_asks(system: ActorSystem, ref: ActorRef[Count]) -> None:
     assert_type(await system.ask("/counter", "count"), Any)
     await system.tell("/counter", "count")
     await system.tell(ref, Count())
-    await system.tell(ref, "count")  # type: ignore[misc]  # pyright: ignore[reportArgumentType, reportCallIssue]
+    await system.tell(ref, "count")  # type: ignore[misc]  # pyright: ignore[reportArgumentType]
     await system.ask(ref, "count")  # type: ignore[misc]  # pyright: ignore[reportArgumentType, reportCallIssue]
     await system.stop(ref, "later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     assert_type(system.actors(), dict[str, ActorRef[Any]])
@@ -59,6 +59,6 @@ class Shop(Actor[str]):
         await self.tell(ref, Count())
         await self.tell("/counter", "count")
         await self.stop_self("now")
-        await self.tell(Counter, "count")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportCallIssue]
+        await self.tell(Counter, "count")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         await self.ask(ref, "count")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportCallIssue]
         await self.stop_self("later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

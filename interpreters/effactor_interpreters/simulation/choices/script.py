@@ -17,8 +17,6 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias
 
-from typing_extensions import override
-
 from effactor.errors import NonDeterminism
 
 if TYPE_CHECKING:
@@ -162,10 +160,6 @@ class Following:
                 f"at least {index + 1} options at choice {position}", f"{len(options)} options"
             )
         return len(options) - 1
-
-    @override
-    def __repr__(self) -> str:
-        return f"Following({self._deviations!r})"
 
 
 Mode: TypeAlias = Literal["strict", "places", "guided"]
@@ -354,10 +348,6 @@ class Retracing:
                 self.forced += 1
                 expected = f"another event as option {number} of choice {position}"
                 raise NonDeterminism(expected, event.describe())
-
-    @override
-    def __repr__(self) -> str:
-        return f"Retracing({self.left!r}, {self._mode!r})"
 
 
 def _listed(options: Sequence[Event]) -> str:

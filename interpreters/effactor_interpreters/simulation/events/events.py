@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias
 
 from typing_extensions import override
 
@@ -70,6 +70,7 @@ class Event:
     __slots__ = ("key", "order", "source", "subject", "target")
 
     is_fault: bool = False
+    _kind: ClassVar[Kind]  # of a class whose events are all of one kind
 
     def __init__(
         self, step: int, seq: int, key: Key, source: str, target: str, subject: Any
@@ -83,7 +84,7 @@ class Event:
     @property
     def kind(self) -> Kind:
         """What happens, as the trace has it."""
-        raise NotImplementedError
+        return self._kind
 
     def noted(self) -> tuple[Kind, Any]:
         """Return kind and subject, as the trace has them."""
@@ -323,23 +324,9 @@ class Return(Event):
 
     __slots__ = ("is_notice", "outcome", "reply")
 
-    def __init__(
-        self,
-        step: int,
-        seq: int,
-        key: Key,
-        source: str,
-        target: str,
-        subject: Any,
-        reply: Any,
-        outcome: str,
-        *,
-        is_notice: bool = False,
-    ) -> None:
-        super().__init__(step, seq, key, source, target, subject)
-        self.reply: Any = reply
-        self.outcome: str = outcome
-        self.is_notice: bool = is_notice
+    reply: Any
+    outcome: str
+    is_notice: bool
 
     @property
     @override
@@ -376,14 +363,11 @@ class Beginning(Event):
 
     __slots__ = ("begin",)
 
+    _kind = "begin"
+
     def __init__(self, seq: int, run: Run, begin: Callable[[], object]) -> None:
         super().__init__(0, seq, (run.path, "begin"), run.path, run.path, None)
         self.begin: Callable[[], object] = begin
-
-    @property
-    @override
-    def kind(self) -> Kind:
-        return "begin"
 
     @override
     def happen(self, world: SimulatedWorld) -> None:
@@ -409,14 +393,11 @@ class Arrival(Event):
 
     __slots__ = ("action", "is_prompt", "ways")
 
+    _kind = "io"
+
     action: Callable[[], object]
     is_prompt: bool
     ways: list[Arrival]
-
-    @property
-    @override
-    def kind(self) -> Kind:
-        return "io"
 
     @override
     def happen(self, world: SimulatedWorld) -> None:
@@ -438,17 +419,14 @@ class Firing(Event):
 
     __slots__ = ("delay", "is_early", "timer")
 
+    _kind = "timer"
+
     def __init__(self, timer: VirtualTimer, *, is_early: bool = False, delay: int = 0) -> None:
         source = timer.source
         super().__init__(timer.step, timer.seq, timer.key, source, source, timer.what)
         self.timer: VirtualTimer = timer
         self.is_early: bool = is_early
         self.delay: int = delay
-
-    @property
-    @override
-    def kind(self) -> Kind:
-        return "timer"
 
     @override
     def happen(self, world: SimulatedWorld) -> None:

@@ -10,7 +10,6 @@ fails or enough have passed: a failure must not count as fixed because of a wron
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from functools import partial
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, overload
 
@@ -37,10 +36,15 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Awaited, Run, Scenario, repeat
+from effactor_interpreters.simulation.scenario.run import (
+    MAX_STEPS,
+    Run,
+    Scenario,
+    Setup,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Coroutine, Iterator, Sequence
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -292,7 +296,15 @@ CHANGED: Final = (
 
 @overload
 def replay(
-    scenario: Awaited[A],
+    scenario: Program[A, Any] | Callable[[Simulation], Coroutine[Any, Any, A]],
+    token: str,
+    *,
+    mode: Literal["strict", "guided"] = "strict",
+    max_steps: int = MAX_STEPS,
+) -> Run[A]: ...
+@overload
+def replay(
+    scenario: Callable[[], Coroutine[Any, Any, A]],
     token: str,
     *,
     mode: Literal["strict", "guided"] = "strict",
@@ -339,13 +351,7 @@ def replay(
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
-    again = partial(
-        repeat,
-        scenario,
-        seed=recording.seed,
-        max_steps=max_steps,
-        conditions=recording.conditions,
-    )
+    again = Setup(scenario, recording.seed, max_steps, recording.conditions).repeat
     with guarded():
         run = again(recording.script, "strict")
         misfit = _misfit(run, recording)
@@ -362,7 +368,7 @@ def replay(
             else:
                 aligned = align(
                     script,
-                    lambda chooser: again(chooser.script, "places", chooser=chooser),
+                    lambda chooser: again(chooser.script, "places", chooser),
                     failed=recording.failed,
                 )
             if misfit is not None or aligned.error is not None:

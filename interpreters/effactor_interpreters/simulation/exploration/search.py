@@ -91,8 +91,7 @@ class Found:
             self.injected[kind] = self.injected.get(kind, 0) + count
         for name, count in allowed.items():
             self.allowed[name] = self.allowed.get(name, 0) + count
-        for rule in left_out:
-            self.left_out[rule] = None
+        self.left_out |= dict.fromkeys(left_out)
         for timer, delay in needed:
             self.needed[timer] = min(delay, self.needed.get(timer, delay))
 

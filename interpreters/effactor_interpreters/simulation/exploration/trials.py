@@ -30,7 +30,7 @@ from effactor_interpreters.simulation.exploration.search import search, without_
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.sandbox.patches import latest_world
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, repeat, run_once, sampled
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Setup, sampled
 from effactor_interpreters.simulation.shrinking.causes import contrast, relevant
 from effactor_interpreters.simulation.shrinking.shrink import same_finding, shrink
 from effactor_interpreters.simulation.strategies import strategy_of
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
+    from effactor_interpreters.simulation.choices.script import Chooser, Script
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
@@ -93,16 +93,9 @@ def watch(program: Any, token: str, paths: Iterable[str]) -> Watched:
     """Run a schedule again, and look at the state of actors."""
     recording = decode(token, None)
     chooser = _Looking(recording.script, paths)
+    setup = Setup(program, recording.seed, MAX_STEPS, recording.conditions)
     with guarded():
-        run = repeat(
-            program,
-            recording.script,
-            "strict",
-            seed=recording.seed,
-            max_steps=MAX_STEPS,
-            conditions=recording.conditions,
-            chooser=chooser,
-        )
+        run = setup.repeat(recording.script, "strict", chooser)
     chooser.look(len(run.trace))
     return run, chooser.states
 
@@ -327,16 +320,9 @@ class Trials:
         self, scenario: Any, chooser: Chooser, draw: int, script: Script | None = None
     ) -> Run[Any]:
         """Run a scenario; with a script, its faults happen in place of any that are chosen."""
-        return run_once(
-            scenario,
-            chooser,
-            seed=self.seed + draw,
-            max_steps=self.max_steps,
-            conditions=self.conditions if script is None else self.conditions.without_choice(),
-            script=script,
-            mode="places",
-            horizon=sum(self.horizon),
-        )
+        conditions = self.conditions if script is None else self.conditions.without_choice()
+        setup = Setup(scenario, self.seed + draw, self.max_steps, conditions)
+        return setup.run(chooser, script, "places", sum(self.horizon))
 
     def under(self, **conditions: Any) -> Trials:
         """Return the same with some other conditions."""
@@ -392,16 +378,8 @@ class Trials:
             the nearest run that passes, with its token; and the conflict that made it fail, if
             that is known.
         """
-
-        def again(script: Script, mode: Mode) -> Run[Any]:
-            return repeat(
-                self.scenario,
-                script,
-                mode,
-                seed=self.seed + draw,
-                max_steps=self.max_steps,
-                conditions=self.conditions.without_choice(),
-            )
+        conditions = self.conditions.without_choice()
+        again = Setup(self.scenario, self.seed + draw, self.max_steps, conditions).repeat
 
         def steer(chooser: Chooser, script: Script) -> Run[Any]:
             run = self._run(self.scenario, chooser, draw, script)

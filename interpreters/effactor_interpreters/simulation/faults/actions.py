@@ -175,12 +175,10 @@ def perform(
     if fault.kind in {"drop", "duplicate", "delay", "reorder"}:
         return _on_message(injector, world, fault, about)
     end: Callable[[], object]
-    if fault.kind == "pause":
-        state.paused[path] = None
-        end = lambda: state.paused.pop(path, None)  # noqa: E731
-    elif fault.kind == "slow":
-        state.slow[path] = None
-        end = lambda: state.slow.pop(path, None)  # noqa: E731
+    if fault.kind in {"pause", "slow"}:
+        affected = state.paused if fault.kind == "pause" else state.slow
+        affected[path] = None
+        end = lambda: affected.pop(path, None)  # noqa: E731
     elif fault.kind == "partition":
         number = max(state.cuts, default=0) + 1
         state.cuts[number] = Cut.read(fault.detail)
@@ -215,8 +213,7 @@ def _on_message(
         if not has_room(about):
             return False
         _begin(world, fault, about, _nothing)
-        injector.copied(copy(world, about))
-        injector.copied(about.key)
+        injector.copies |= {copy(world, about), about.key}
         return True
     following = next_in_line(about)
     if following is None:

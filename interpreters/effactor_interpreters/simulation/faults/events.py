@@ -101,14 +101,11 @@ class Spared(Event):
 
     __slots__ = ()
 
+    _kind = "fault"
+
     def __init__(self, fault: RecordedFault) -> None:
         key = ("spared", fault.kind, fault.target, fault.at)
         super().__init__(0, 0, key, fault.target, fault.target, None)
-
-    @property
-    @override
-    def kind(self) -> RecordKind:
-        return "fault"
 
     @override
     def describe(self) -> str:

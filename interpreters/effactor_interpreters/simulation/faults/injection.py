@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
-from effactor.faults._budget import Faults, Situation
+from effactor.faults._budget import Situation
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, OUTCOMES, Fault, Kind, Recorded
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.events.timers import VirtualTimer
     from effactor_interpreters.simulation.world.actor_clocks import LocalClock
     from effactor_interpreters.simulation.world.world import SimulatedWorld
@@ -38,10 +39,7 @@ _LASTING: Final[frozenset[Kind]] = frozenset(("pause", "slow", "delay", "partiti
 
 
 class FaultInjector:
-    """Decides when faults happen.
-
-    Args:
-        faults: What is planned and permitted; None for nothing.
+    """Decides when faults happen, as the conditions of its world plan and permit them.
 
     Attributes:
         state: What is wrong at the moment.
@@ -54,16 +52,11 @@ class FaultInjector:
     """
 
     def __init__(
-        self,
-        world: SimulatedWorld,
-        faults: Faults | None = None,
-        script: Sequence[RecordedFault] = (),
-        mode: Mode = "strict",
-        *,
-        lossy: bool = False,
-        duplicating: bool = False,
+        self, world: SimulatedWorld, script: Sequence[RecordedFault] = (), mode: Mode = "strict"
     ) -> None:
-        self.state: FaultState = FaultState(in_order=world.conditions.delivery != "unordered")
+        conditions = world.conditions
+        faults = conditions.faults
+        self.state: FaultState = FaultState(in_order=conditions.delivery != "unordered")
         self.taken: list[RecordedFault] = []
         self.over: bool = False
         self.misaligned: list[RecordedFault] = []
@@ -72,9 +65,9 @@ class FaultInjector:
         self._world = world
         self._faults = faults
         self._mode = mode
-        self._free: frozenset[Kind] = frozenset(
-            [*(["drop"] if lossy else []), *(["duplicate"] if duplicating else [])]  # type: ignore[list-item]
-        )
+        self._free: set[Kind] = {"drop"} if conditions.lossy else set()
+        if conditions.duplicating:
+            self._free.add("duplicate")
         self._permitted: set[Kind] = {*self._free, *(() if faults is None else faults.most)}
         self._left = 0 if faults is None else faults.budget
         self._counts: dict[Kind, int] = {}
@@ -84,7 +77,7 @@ class FaultInjector:
         self._last = ""
         self._next: Event | None = None
         self._offered: dict[Any, Any] = {}
-        self._copies: dict[Any, None] = {}
+        self.copies: set[Key] = set()  # the copies and their originals: none is copied again
         self._script = [fault for fault in script if fault.place == "step"]
         self._script_within: dict[tuple[Recorded, str, str, int], RecordedFault] = {
             (fault.kind, fault.target, fault.place, fault.at): fault
@@ -103,10 +96,10 @@ class FaultInjector:
             _taken(f, "after event", f.anchor.at) for f in plan if f.anchor.place == "after event"
         ]
         self._after = [fault for fault in script if fault.place == "after event"] + after
-        self._plan_within: dict[tuple[Kind, str, str, int], Fault] = {
-            (fault.kind, fault.target, fault.anchor.place, fault.anchor.at): fault
-            for fault in plan
-            if fault.anchor.place in {"before effect", "after effect", "call"}
+        self._plan_within: dict[tuple[Kind, str, str, int], RecordedFault] = {
+            (f.kind, f.target, f.anchor.place, f.anchor.at): _taken(f, f.anchor.place, f.anchor.at)
+            for f in plan
+            if f.anchor.place in {"before effect", "after effect", "call"}
         }
         self._times += [_taken(f, "time", f.anchor.at) for f in plan if f.anchor.place == "time"]
         self._heals: tuple[str, ...] | None = None
@@ -257,12 +250,15 @@ class FaultInjector:
             )
         if not perform(self, self._world, fault, about):
             return False
+        self._note(fault, noted, about)
+        return True
+
+    def _note(self, fault: RecordedFault, record: int, about: Event | None = None) -> None:
+        """Note a fault that happens, with the number of its record in the trace."""
         self.taken.append(fault)
         self.count(fault.kind)
         if not fault.planned:
-            event = FaultEvent(fault, about)
-            self._world.faults_in_words.append((noted, event))
-        return True
+            self._world.faults_in_words.append((record, FaultEvent(fault, about)))
 
     def take(self, event: FaultEvent) -> None:
         """Let a fault happen that was chosen."""
@@ -340,7 +336,7 @@ class FaultInjector:
     def _offer_message(self, kind: Kind, event: Event, found: list[FaultEvent]) -> None:
         if not (self._hits(kind, event.target) or self._hits(kind, event.source)):
             return
-        if kind == "duplicate" and (event.key in self._copies or not has_room(event)):
+        if kind == "duplicate" and (event.key in self.copies or not has_room(event)):
             return
         if kind == "reorder" and next_in_line(event) is None:
             return
@@ -435,18 +431,13 @@ class FaultInjector:
     def _within_step(
         self, kind: Kind, target: str, place: Any, number: int, outcomes: Sequence[str]
     ) -> str | None:
-        fault = self._script_within.pop((kind, target, place, number), None)
-        if fault is None:
-            planned = self._plan_within.pop((kind, target, place, number), None)
-            fault = None if planned is None else _taken(planned, place, number)
+        key = (kind, target, place, number)
+        fault = self._script_within.pop(key, None) or self._plan_within.pop(key, None)
         if fault is None and self._may(kind) and self._hits(kind, target):
             fault = self._draw(kind, target, place, number, outcomes)
         if fault is None:
             return None
-        self.taken.append(fault)
-        self.count(fault.kind)
-        if not fault.planned:
-            self._world.faults_in_words.append((len(self._world.records) + 1, FaultEvent(fault)))
+        self._note(fault, len(self._world.records) + 1)
         return fault.detail
 
     def _draw(
@@ -542,10 +533,6 @@ class FaultInjector:
             self._healing.cancel()  # the timer is not needed any more
         self._world.crashes.heal_core(paths)
         return True
-
-    def copied(self, key: Any) -> None:
-        """Remember a message that is a copy: it is not copied again."""
-        self._copies[key] = None
 
 
 def _find(message: int, options: list[Event]) -> Event | None:

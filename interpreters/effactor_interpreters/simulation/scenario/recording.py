@@ -34,64 +34,39 @@ TimerName: TypeAlias = tuple[str, str, int]
 
 
 class RecordedChoices:
-    """The choices of one run, and their differences to the default.
+    """The choices of a run that has ended, and their differences to the default.
 
     Attributes:
         repeats: Whether the run repeats a script, so that no other faults were possible.
         misaligned: Number of deviations and faults that it could not repeat.
+        choices: The index taken at each choice.
+        widths: The number of options at each choice.
+        events: Number of events that were possible in the run, whether they happened or not.
+        moments: How often the run could have cancelled a task for `cancel_anywhere`.
+        drew: Whether programs, handlers or faults drew random numbers from the run's seed.
+        left_out: What a rule of thumb has kept from being chosen, in words.
+        has_delayed: Whether it has used any of `max_delay`.
+        has_reordered: Whether something overtook a ready task or callback.
+        needed: For each timer, the nanoseconds of `max_delay` with which it could fire.
     """
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
         self.repeats: bool = False
         self.misaligned: int = 0
-
-    @property
-    def choices(self) -> tuple[int, ...]:
-        """The index taken at each choice."""
-        return tuple(self._world.tape.choices)
-
-    @property
-    def widths(self) -> list[int]:
-        """The number of options at each choice."""
-        return self._world.tape.widths
-
-    @property
-    def events(self) -> int:
-        """Number of events that were possible in the run, whether they happened or not."""
-        return self._world.events
-
-    @property
-    def moments(self) -> int:
-        """How often the run could have cancelled a task for `cancel_anywhere`."""
-        return self._world.options.moments
-
-    @property
-    def drew(self) -> bool:
-        """Whether programs, handlers or faults drew random numbers from the run's seed."""
-        injector = self._world.injector
-        return self._world.chance.was_drawn or (injector is not None and injector.drew)
-
-    @property
-    def left_out(self) -> tuple[str, ...]:
-        """What a rule of thumb has kept from being chosen, in words."""
-        return tuple(self._world.options.left_out)
-
-    @property
-    def has_delayed(self) -> bool:
-        """Whether it has used any of `max_delay`."""
-        return self._world.options.delayed > 0
-
-    @property
-    def has_reordered(self) -> bool:
-        """Whether something overtook a ready task or callback."""
-        return self._world.options.has_reordered
-
-    @property
-    def needed(self) -> list[tuple[TimerName, int]]:
-        """For each timer, the nanoseconds of `max_delay` with which it could fire."""
-        needed = self._world.options.reach.needed
-        return [((timer.what, timer.source, timer.lasts), needed[timer]) for timer in needed]
+        options, injector = world.options, world.injector
+        self.choices: tuple[int, ...] = tuple(world.tape.choices)
+        self.widths: list[int] = world.tape.widths
+        self.events: int = world.events
+        self.moments: int = options.moments
+        self.drew: bool = world.chance.was_drawn or (injector is not None and injector.drew)
+        self.left_out: tuple[str, ...] = tuple(options.left_out)
+        self.has_delayed: bool = options.delayed > 0
+        self.has_reordered: bool = options.has_reordered
+        self.needed: list[tuple[TimerName, int]] = [
+            ((timer.what, timer.source, timer.lasts), delay)
+            for timer, delay in options.reach.needed.items()
+        ]
 
     @property
     def script(self) -> Script:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Generic, TypeAlias, overload
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeAlias, overload
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.programs._environment import decides
-from effactor.programs._program import Program
+from effactor.programs._typevars import A
 from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
@@ -40,19 +40,13 @@ from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
     from effactor.faults._budget import Faults
+    from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
     from effactor_interpreters.simulation.events.in_flight import Order
 
-A = TypeVar("A")
 
 Scenario: TypeAlias = Callable[[Simulation], Any] | Callable[[], Any]
 """A function to simulate; its argument is called `sim`, if it has one."""
-Awaited: TypeAlias = (
-    Program[A, Any]
-    | Callable[[Simulation], Coroutine[Any, Any, A]]
-    | Callable[[], Coroutine[Any, Any, A]]
-)
-"""What a simulation runs to its end, to get a result of type `A`."""
 
 MAX_STEPS = 10_000
 """Steps after which a run counts as a livelock."""
@@ -75,19 +69,13 @@ class Run(Generic[A]):
     """
 
     def __init__(
-        self,
-        scenario: str,
-        world: SimulatedWorld,
-        value: A | None,
-        error: BaseException | None,
-        hits: dict[str, int],
-        unknown: Iterable[str] = (),
+        self, scenario: str, world: SimulatedWorld, value: A | None, error: BaseException | None
     ) -> None:
         self.value = value
         self.error = error
         self.steps: int = world.steps
-        self.hits = hits
-        self.unknown: tuple[str, ...] = tuple(unknown)
+        self.hits: dict[str, int] = {}
+        self.unknown: tuple[str, ...] = ()
         self._scenario = scenario
         self._world = world
         self.recorded: RecordedChoices = RecordedChoices(world)
@@ -222,31 +210,46 @@ class Run(Generic[A]):
         return f"<Run {how}{missed} steps={self.steps} token={quoted(self.token)}>"
 
 
-def run_once(
-    scenario: Program[Any, Any] | Callable[[Simulation], Any],
-    chooser: Chooser,
-    *,
-    seed: int,
-    max_steps: int,
-    conditions: Conditions,
-    script: Script | None = None,
-    mode: Mode = "strict",
-    horizon: int = 0,
-) -> Run[Any]:
-    """Run a scenario once, within `guarded()`.
+class Setup(NamedTuple):
+    """All that a run depends on, besides its choices."""
 
-    Args:
-        script: Faults to repeat; the chooser repeats its deviations.
-        horizon: See `Options`.
-    """
-    refuels = max(1, max_steps // _STEPS_PER_REFUEL)
-    world = SimulatedWorld(Tape(chooser), seed, conditions, refuels)
-    world.options.horizon = horizon
-    repeated = () if script is None else script.faults
-    if not conditions.is_calm or repeated:
-        world.expect_faults(repeated, mode)
-    # In a copy, so that what a run does to context variables ends with it.
-    return copy_context().run(_run_in, world, scenario, max_steps)
+    scenario: Program[Any, Any] | Callable[[Simulation], Any]
+    seed: int
+    max_steps: int
+    conditions: Conditions
+
+    def run(
+        self,
+        chooser: Chooser,
+        script: Script | None = None,
+        mode: Mode = "strict",
+        horizon: int = 0,
+    ) -> Run[Any]:
+        """Run the scenario once, within `guarded()`.
+
+        Args:
+            script: Faults to repeat; the chooser repeats its deviations.
+            horizon: See `Options`.
+        """
+        refuels = max(1, self.max_steps // _STEPS_PER_REFUEL)
+        world = SimulatedWorld(Tape(chooser), self.seed, self.conditions, refuels)
+        world.options.horizon = horizon
+        repeated = () if script is None else script.faults
+        if not self.conditions.is_calm or repeated:
+            world.expect_faults(repeated, mode)
+        # In a copy, so that what a run does to context variables ends with it.
+        return copy_context().run(_run_in, world, self.scenario, self.max_steps)
+
+    def repeat(self, script: Script, mode: Mode, chooser: Retracing | None = None) -> Run[Any]:
+        """Run the scenario as a script says, within `guarded()`.
+
+        Args:
+            chooser: Follows the deviations; None for one that does no more than that.
+        """
+        chooser = chooser or Retracing(script, mode)
+        run = self.run(chooser, script, mode)
+        run.recorded.repeated(chooser)
+        return run
 
 
 def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
@@ -273,7 +276,8 @@ def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         # The finding: pytest's own are no Exceptions, and a SystemExit would end the campaign.
         except BaseException as raised:
             error = None if world.unheard.excuses(raised) else raised
-    run = Run(scenario_name(scenario), world, value, error, simulation.hits, simulation.unknown)
+    run = Run(scenario_name(scenario), world, value, error)
+    run.hits, run.unknown = simulation.hits, tuple(simulation.unknown)
     if error is not None and run.refused:
         with suppress(AttributeError):  # of a frozen dataclass
             error.add_note(
@@ -290,40 +294,25 @@ def sampled(chooser: Chooser, conditions: Conditions, seed: str) -> Chooser:
     return Swarm(chooser, f"{seed}:faults", kinds) if kinds else chooser
 
 
-def repeat(
-    scenario: Program[Any, Any] | Callable[[Simulation], Any],
-    script: Script,
-    mode: Mode,
-    *,
-    seed: int,
-    max_steps: int,
-    conditions: Conditions,
-    chooser: Retracing | None = None,
-) -> Run[Any]:
-    """Run a scenario as a script says, within `guarded()`.
-
-    Args:
-        chooser: Follows the deviations; None for one that does no more than that.
-    """
-    chooser = chooser or Retracing(script, mode)
-    run: Run[Any] = run_once(
-        scenario,
-        chooser,
-        seed=seed,
-        max_steps=max_steps,
-        conditions=conditions,
-        script=script,
-        mode=mode,
-    )
-    run.recorded.repeated(chooser)
-    return run
-
-
 # A scenario of any result may be one of a coroutine: the overloads overlap, and the
 # first wins.
 @overload
 def simulate(
-    scenario: Awaited[A],
+    scenario: Program[A, Any] | Callable[[Simulation], Coroutine[Any, Any, A]],
+    seed: int = 0,
+    *,
+    order: TaskOrder = "any",
+    max_delay: float = 0.0,
+    max_steps: int = MAX_STEPS,
+    faults: Faults | None = None,
+    delivery: Order = "fifo",
+    lossy: bool = False,
+    duplicating: bool = False,
+    jitter: float = JITTER,
+) -> Run[A]: ...
+@overload
+def simulate(
+    scenario: Callable[[], Coroutine[Any, Any, A]],
     seed: int = 0,
     *,
     order: TaskOrder = "any",
@@ -404,4 +393,4 @@ def simulate(
     )
     with guarded():
         chooser = sampled(UniformRandom(f"{seed}:schedule"), conditions, str(seed))
-        return run_once(scenario, chooser, seed=seed, max_steps=max_steps, conditions=conditions)
+        return Setup(scenario, seed, max_steps, conditions).run(chooser)

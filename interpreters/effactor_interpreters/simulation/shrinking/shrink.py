@@ -127,11 +127,10 @@ def shrink(
     run: Callable[[Chooser], Run[Any]],
     steer: Callable[[Chooser, Script], Run[Any]],
     *,
-    budget: int = RERUNS,
     deadline: float | None = None,
 ) -> tuple[Run[Any], int]:
     """Find a smaller run that fails in the same way."""
-    shrinking = _Shrinking(failing, repeat, run, steer, budget, deadline)
+    shrinking = _Shrinking(failing, repeat, run, steer, deadline)
     if not shrinking.attempt(Script()):
         shrinking.take_out_faults()
         shrinking.take_out_deviations()
@@ -150,7 +149,6 @@ class _Shrinking:
     repeat: Callable[[Script, Mode], Run[Any]]
     run: Callable[[Chooser], Run[Any]]
     steer: Callable[[Chooser, Script], Run[Any]]
-    budget: int
     deadline: float | None
     taken: int = 0
     steps: int = 0  # in all of them
@@ -159,7 +157,7 @@ class _Shrinking:
     def left(self) -> int:
         """How many runs may still be tried."""
         is_late = self.deadline is not None and perf_counter() >= self.deadline
-        return 0 if is_late or self.steps >= STEPS else self.budget - self.taken
+        return 0 if is_late or self.steps >= STEPS else RERUNS - self.taken
 
     def attempt(self, script: Script) -> bool:
         """Try a script: at its places, and where these have moved, by the events' identity."""

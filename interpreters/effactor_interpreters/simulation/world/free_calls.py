@@ -37,43 +37,33 @@ class Randomness:
         self.drawn_from_module: bool = False
         self._seed = seed
         self._footprints = footprints
-        self._of_programs: Random | None = None
-        self._of_handlers: Random | None = None
-        self._identities: Random | None = None
+        self._generators: dict[str, Random] = {}
 
     @property
     def of_programs(self) -> Random:
         """What `free_random` and the like draw from."""
-        self._touch()
-        if self._of_programs is None:
-            self._of_programs = Random(f"{self._seed}:program")
-        return self._of_programs
+        return self._generator("program")
 
     @property
     def of_handlers(self) -> Random:
         """What replaces the randomness of the operating system."""
-        self._touch()
-        if self._of_handlers is None:
-            self._of_handlers = Random(f"{self._seed}:entropy")
-        return self._of_handlers
+        return self._generator("entropy")
 
     def identity(self) -> str:
         """Draw 32 hexadecimal digits."""
-        self._touch()
-        if self._identities is None:
-            self._identities = Random(f"{self._seed}:identities")
-        return f"{self._identities.getrandbits(128):032x}"
+        return f"{self._generator('identities').getrandbits(128):032x}"
 
     @property
     def was_drawn(self) -> bool:
         """Whether anything was drawn that a program or a handler has seen."""
-        return (
-            self._of_programs is not None or self._of_handlers is not None or self.drawn_from_module
-        )
+        return self.drawn_from_module or not self._generators.keys() <= {"identities"}
 
-    def _touch(self) -> None:
+    def _generator(self, name: str) -> Random:
         if self._footprints is not None:
             self._footprints.write(RANDOM)
+        if name not in self._generators:
+            self._generators[name] = Random(f"{self._seed}:{name}")
+        return self._generators[name]
 
 
 def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:

@@ -210,17 +210,8 @@ class SimulatedWorld:
 
     def expect_faults(self, repeated: Sequence[RecordedFault], mode: Mode) -> None:
         """Learn, before the run, what is to go wrong and what may."""
-        conditions = self.conditions
-        if conditions.may_fail or conditions.faults is not None or repeated:
-            self.injector = FaultInjector(
-                self,
-                conditions.faults,
-                repeated,
-                mode,
-                lossy=conditions.lossy,
-                duplicating=conditions.duplicating,
-            )
-            self.injector.begin()
+        self.injector = FaultInjector(self, repeated, mode)
+        self.injector.begin()
 
     # ------------------------------------------------------------ chance and time
 
@@ -616,18 +607,8 @@ class SimulatedWorld:
         """Send an outcome back to the sender."""
         if not self._ended:
             self._seq += 1
-            key = self._key(source)
-            event = Return(
-                self.origin,
-                self._seq,
-                key,
-                source,
-                target,
-                subject,
-                reply,
-                outcome,
-                is_notice=is_notice,
-            )
+            event = Return(self.origin, self._seq, self._key(source), source, target, subject)
+            event.reply, event.outcome, event.is_notice = reply, outcome, is_notice
             self.under_way.send_back(event)
 
     def begin_later(self, run: Run, begin: Callable[[], object]) -> None:
