@@ -11,6 +11,7 @@ from __future__ import annotations
 import datetime as dt
 import sys
 import time
+from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -49,14 +50,13 @@ def install(patches: Patches) -> None:
     for name, virtual in _CLOCKS:
         if hasattr(time, name):
             patches.put(time, name, _virtual(getattr(time, name), virtual))
-    if hasattr(time, "clock_gettime"):
-        patches.put(time, "clock_gettime", _of_machine(time.clock_gettime, ns=False))
-        patches.put(time, "clock_gettime_ns", _of_machine(time.clock_gettime_ns, ns=True))
+    patches.put_inside(time, "clock_gettime", _of_machine)
+    patches.put_inside(time, "clock_gettime_ns", _of_machine_ns)
     for name in ("localtime", "gmtime", "ctime"):
-        patches.put(time, name, _broken_down(getattr(time, name)))
-    patches.put(time, "asctime", _with_moment(time.asctime))
-    patches.put(time, "strftime", _strftime(time.strftime))
-    patches.put(time, "sleep", _sleep(time.sleep))
+        patches.put_inside(time, name, partial(_broken_down, getattr(time, name)))
+    patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
+    patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
+    patches.put_inside(time, "sleep", lambda world, seconds: world.threads.sleep(seconds))
     for real, stand_in in _STAND_INS.items():
         patches.put_for_users(real, stand_in)
     patches.put_for_users(dt, _module)
@@ -70,51 +70,24 @@ def _virtual(real: Callable[[], Any], virtual: Callable[[SimulatedWorld], Any]) 
     return read
 
 
-def _of_machine(real: Callable[[int], Any], *, ns: bool) -> Any:
-    def read(clock: int) -> Any:
-        world = current_world()
-        if world is None:
-            return real(clock)
-        if clock == time.CLOCK_REALTIME:
-            return world.clocks.wall_nanoseconds() if ns else world.clocks.wall_seconds()
-        return _nanoseconds(world) if ns else _seconds(world)
-
-    return read
+def _of_machine(world: SimulatedWorld, clock: int) -> float:
+    return world.clocks.wall_seconds() if clock == time.CLOCK_REALTIME else _seconds(world)
 
 
-def _sleep(real: Callable[[float], None]) -> Callable[[float], None]:
-    def sleep(seconds: float) -> None:
-        world = current_world()
-        if world is None:
-            real(seconds)
-        else:
-            world.threads.sleep(seconds)
-
-    return sleep
+def _of_machine_ns(world: SimulatedWorld, clock: int) -> int:
+    return world.clocks.wall_nanoseconds() if clock == time.CLOCK_REALTIME else _nanoseconds(world)
 
 
-def _broken_down(real: Callable[..., Any]) -> Callable[..., Any]:
-    def of(seconds: float | None = None) -> Any:
-        world = current_world()
-        if seconds is None and world is not None:
-            seconds = world.clocks.wall_seconds()
-        return real(seconds)
-
-    return of
+def _asctime(real: Any, _: SimulatedWorld, *moment: Any) -> Any:
+    return real(*(moment or (time.localtime(),)))
 
 
-def _with_moment(real: Callable[..., str]) -> Callable[..., str]:
-    def asctime(*moment: Any) -> str:
-        return real(*(moment or (time.localtime(),)))
-
-    return asctime
+def _strftime(real: Any, _: SimulatedWorld, form: str, *moment: Any) -> Any:
+    return real(form, *(moment or (time.localtime(),)))
 
 
-def _strftime(real: Callable[..., str]) -> Callable[..., str]:
-    def strftime(form: str, *moment: Any) -> str:
-        return real(form, *(moment or (time.localtime(),)))
-
-    return strftime
+def _broken_down(real: Any, world: SimulatedWorld, seconds: float | None = None) -> Any:
+    return real(world.clocks.wall_seconds() if seconds is None else seconds)
 
 
 def _real(cls: type) -> type[Any] | None:

@@ -7,14 +7,13 @@ import os
 import random
 import uuid
 from _random import Random as Generator
-from functools import lru_cache
+from functools import lru_cache, partial
 from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
-
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
 _GREGORIAN: Final = 0x01B21DD213814000
@@ -38,27 +37,21 @@ _LATEST: Final = tuple(
 
 def install(patches: Patches) -> None:
     """Draw from the seed, where a simulation runs."""
-    urandom = _bytes(os.urandom)
-    patches.put(os, "urandom", urandom)
-    patches.put(random, "_urandom", urandom)
-    if hasattr(os, "getrandom"):
-        patches.put(os, "getrandom", _bytes(os.getrandom))
-    patches.put(random.Random, "seed", _seed(random.Random.seed))
+    patches.put_inside(os, "urandom", _bytes)
+    patches.put(random, "_urandom", os.urandom)
+    patches.put_inside(os, "getrandom", _bytes)
+    patches.put_inside(random.Random, "seed", partial(_seed, random.Random.seed))
     # The module's own is bound to its generator: it would not see the one above.
-    patches.put(random, "seed", _seed_module(random.seed))
-    patches.put(uuid, "uuid1", _uuid1(uuid.uuid1))
-    patches.put(asyncio, "as_completed", _as_completed(asyncio.as_completed))
+    patches.put_inside(random, "seed", partial(_seed_module, random.seed))
+    patches.put_inside(uuid, "uuid1", _uuid1)
+    patches.put_inside(asyncio, "as_completed", partial(_as_completed, asyncio.as_completed))
 
 
-def _as_completed(real: Any) -> Any:
+def _as_completed(real: Any, _: SimulatedWorld, fs: Any, *, timeout: float | None = None) -> Any:
     """Begin bare coroutines in their order: asyncio's is that of their addresses."""
-
-    def as_completed(fs: Any, *, timeout: float | None = None) -> Any:
-        if current_world() is not None and not asyncio.iscoroutine(fs):
-            fs = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
-        return real(fs, timeout=timeout)
-
-    return as_completed
+    if not asyncio.iscoroutine(fs):
+        fs = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
+    return real(fs, timeout=timeout)
 
 
 def seed_module(seed: int) -> None:
@@ -92,54 +85,34 @@ def forget() -> None:
         setattr(uuid, name, None)
 
 
-def _bytes(real: Callable[..., bytes]) -> Callable[..., bytes]:
-    def draw(size: int, *flags: int) -> bytes:
-        world = current_world()
-        return real(size, *flags) if world is None else world.chance.of_handlers.randbytes(size)
-
-    return draw
+def _bytes(world: SimulatedWorld, size: int, *_flags: int) -> bytes:
+    return world.chance.of_handlers.randbytes(size)
 
 
-def _seed(real: Callable[..., None]) -> Callable[..., None]:
-    def seed(self: random.Random, a: Any = None, version: int = 2) -> None:
-        world = current_world()
-        if a is None and world is not None:
-            a = world.chance.of_handlers.getrandbits(_SEED_BITS)
-        real(self, a, version)
-
-    return seed
+def _seed(real: Any, world: SimulatedWorld, self: Any, a: Any = None, version: int = 2) -> None:
+    _seed_module(partial(real, self), world, a, version)
 
 
-def _seed_module(real: Callable[..., None]) -> Callable[..., None]:
-    def seed(a: Any = None, version: int = 2) -> None:
-        world = current_world()
-        if a is None and world is not None:
-            a = world.chance.of_handlers.getrandbits(_SEED_BITS)
-        real(a, version)
-
-    return seed
+def _seed_module(real: Any, world: SimulatedWorld, a: Any = None, version: int = 2) -> None:
+    real(world.chance.of_handlers.getrandbits(_SEED_BITS) if a is None else a, version)
 
 
-def _uuid1(real: Callable[..., uuid.UUID]) -> Callable[..., uuid.UUID]:
-    def uuid1(node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
-        world = current_world()
-        if world is None:
-            return real(node, clock_seq)
-        draw = world.chance.of_handlers.getrandbits
-        # Time stands still within a step: chance alone tells its UUIDs apart.
-        node = draw(48) | _MULTICAST if node is None else node
-        clock_seq = draw(14) if clock_seq is None else clock_seq
-        ticks = world.clocks.wall_nanoseconds() // 100 + _GREGORIAN
-        return uuid.UUID(
-            fields=(
-                ticks & 0xFFFFFFFF,
-                (ticks >> 32) & 0xFFFF,
-                (ticks >> 48) & 0x0FFF,
-                (clock_seq >> 8) & 0x3F,
-                clock_seq & 0xFF,
-                node,
-            ),
-            version=1,
-        )
-
-    return uuid1
+def _uuid1(
+    world: SimulatedWorld, node: int | None = None, clock_seq: int | None = None
+) -> uuid.UUID:
+    draw = world.chance.of_handlers.getrandbits
+    # Time stands still within a step: chance alone tells its UUIDs apart.
+    node = draw(48) | _MULTICAST if node is None else node
+    clock_seq = draw(14) if clock_seq is None else clock_seq
+    ticks = world.clocks.wall_nanoseconds() // 100 + _GREGORIAN
+    return uuid.UUID(
+        fields=(
+            ticks & 0xFFFFFFFF,
+            (ticks >> 32) & 0xFFFF,
+            (ticks >> 48) & 0x0FFF,
+            (clock_seq >> 8) & 0x3F,
+            clock_seq & 0xFF,
+            node,
+        ),
+        version=1,
+    )

@@ -33,7 +33,7 @@ from dis import opmap, opname
 from functools import cache, partial
 from itertools import islice
 from traceback import walk_tb
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.programs._program import Program
@@ -205,16 +205,11 @@ class Inside:
         leave(self._owner)
 
 
-def _refused(real: Callable[..., Any], call: str, advice: str = "") -> Any:
-    def refuse(*args: Any, **kwargs: Any) -> Any:
-        if current_world() is None:
-            return real(*args, **kwargs)
-        for given in args:
-            if inspect.iscoroutine(given):
-                given.close()  # otherwise, Python warns that it was never awaited
-        raise escape(call, advice)
-
-    return refuse
+def _refuse(call: str, advice: str, /, *args: Any, **_kwargs: Any) -> NoReturn:
+    for given in args:
+        if inspect.iscoroutine(given):
+            given.close()  # otherwise, Python warns that it was never awaited
+    raise escape(call, advice)
 
 
 _POP_TOP: Final = opmap["POP_TOP"]
@@ -320,14 +315,13 @@ def _install(patches: Patches) -> None:
 
     def refuse(owner: Any, name: str, call: str = "", advice: str = "") -> None:
         call = call or f"{owner.__name__}.{name}"
-        patches.put(owner, name, _refused(getattr(owner, name), call, advice))
+        patches.put_inside(owner, name, partial(_refuse, call, advice))
 
     for name in _SOCKET_METHODS:
         refuse(socket.socket, name)
     refuse(socket, "fromfd")
     for name in _PROCESSES:
-        if hasattr(os, name):
-            refuse(os, name)
+        refuse(os, name)
     refuse(vars(selectors)["_PollLikeSelector"], "register", "selector.register")
     refuse(signal, "raise_signal")
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")

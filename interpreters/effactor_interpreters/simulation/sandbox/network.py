@@ -167,16 +167,10 @@ def install(patches: Patches) -> None:
     """Make sockets in memory and look names up there, where a simulation runs."""
 
     def replace(module: Any, name: str, simulated: Callable[..., Any]) -> None:
-        real: Any = getattr(module, name, None)
-
-        def call(*args: Any, **kwargs: Any) -> Any:
-            world = current_world()
-            if world is None:
-                return real(*args, **kwargs)
+        def call(world: Any, /, *args: Any, **kwargs: Any) -> Any:
             return simulated(world.loop()._selector, *args, **kwargs)
 
-        if real is not None:
-            patches.put(module, name, call)
+        patches.put_inside(module, name, call)
 
     patches.put(_Socket, "__new__", staticmethod(_new))
     replace(socket, "socketpair", _pair)

@@ -90,6 +90,17 @@ class Patches:
         if isinstance(owner, ModuleType):
             self._functions[id(real)] = (real, value)
 
+    def put_inside(self, owner: Any, name: str, simulated: Callable[..., Any]) -> None:
+        """Replace a function, if it exists, within simulations; *simulated* gets the world, too."""
+
+        def call(*args: Any, **kwargs: Any) -> Any:
+            world = current_world()
+            return real(*args, **kwargs) if world is None else simulated(world, *args, **kwargs)
+
+        real: Any = getattr(owner, name, None)
+        if real is not None:
+            self.put(owner, name, call)
+
     def put_for_users(self, real: Any, value: Any) -> None:
         """Replace a value in the user's own modules alone, wherever it is a global."""
         self._classes[id(real)] = (real, value)
