@@ -131,28 +131,6 @@ class Behavior:
         becomings: Behaviours that actors of the class have become, by their handlers.
     """
 
-    __slots__ = (
-        "_priorities",
-        "_rules",
-        "_stated",
-        "annotation",
-        "becomings",
-        "catch_all",
-        "catch_all_is_coroutine",
-        "coroutine",
-        "every",
-        "generators",
-        "has_started",
-        "has_stopped",
-        "is_simple",
-        "names",
-        "needs_configuration",
-        "plain",
-        "reads_envelopes",
-        "subscribes",
-        "topics",
-    )
-
     def __init__(
         self, rules: Rules, cls: type[Any], annotation: Any, priorities: Priorities
     ) -> None:

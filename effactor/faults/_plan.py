@@ -51,15 +51,7 @@ def crash(
     Returns:
         The fault.
     """
-    return _planned(
-        "crash",
-        actor,
-        before_event=before_event,
-        after_event=after_event,
-        before_effect=before_effect,
-        after_effect=after_effect,
-        at=at,
-    )
+    return _planned("crash", **locals())
 
 
 def restart(
@@ -84,15 +76,7 @@ def restart(
     Returns:
         The fault.
     """
-    return _planned(
-        "restart",
-        actor,
-        before_event=before_event,
-        after_event=after_event,
-        before_effect=before_effect,
-        after_effect=after_effect,
-        at=at,
-    )
+    return _planned("restart", **locals())
 
 
 def pause(
@@ -115,9 +99,7 @@ def pause(
     Returns:
         The fault.
     """
-    return _planned(
-        "pause", actor, lasting=lasting, before_event=before_event, after_event=after_event, at=at
-    )
+    return _planned("pause", **locals())
 
 
 def slow(
@@ -140,9 +122,7 @@ def slow(
     Returns:
         The fault.
     """
-    return _planned(
-        "slow", actor, lasting=lasting, before_event=before_event, after_event=after_event, at=at
-    )
+    return _planned("slow", **locals())
 
 
 def drop(actor: Where, *, before_event: int) -> Fault:

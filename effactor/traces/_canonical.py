@@ -138,10 +138,10 @@ def _writer(cls: Any) -> Writer:
         if base in _SCALARS:
             return _scalar(cls, base)
         if base in _SEQUENCES:
-            return _nested(_sequence(cls))
+            return _nested(partial(_sequence, cls))
     for base, container in ((AbstractSet, _set), (Mapping, _mapping)):
         if issubclass(cls, base):
-            return _nested(container(cls))
+            return _nested(partial(container, cls))
     if issubclass(cls, types.ModuleType):
         return lambda value, _path: f"module {value.__name__}"
     if issubclass(cls, partial):
@@ -191,33 +191,22 @@ def _wrapped(cls: type[Any], plain: tuple[type[Any], ...], text: str) -> str:
     return text if cls in plain else f"{cls.__qualname__}({text})"
 
 
-def _sequence(cls: type[Any]) -> Writer:
-    is_tuple = issubclass(cls, tuple)
-
-    def write(value: Any, path: Path) -> str:
-        inside = ", ".join(_write(content, path) for content in value)
-        if is_tuple:
-            return _wrapped(cls, (tuple,), f"({inside},)" if len(value) == 1 else f"({inside})")
-        return _wrapped(cls, (list,), f"[{inside}]")
-
-    return write
+def _sequence(cls: type[Any], value: Any, path: Path) -> str:
+    inside = ", ".join(_write(content, path) for content in value)
+    if issubclass(cls, tuple):
+        return _wrapped(cls, (tuple,), f"({inside},)" if len(value) == 1 else f"({inside})")
+    return _wrapped(cls, (list,), f"[{inside}]")
 
 
-def _set(cls: Any) -> Writer:
-    def write(value: Any, path: Path) -> str:
-        inside = ", ".join(sorted(_write(content, path) for content in value))
-        return _wrapped(cls, (set, frozenset), f"{{{inside}}}" if inside else "set()")
-
-    return write
+def _set(cls: Any, value: Any, path: Path) -> str:
+    inside = ", ".join(sorted(_write(content, path) for content in value))
+    return _wrapped(cls, (set, frozenset), f"{{{inside}}}" if inside else "set()")
 
 
-def _mapping(cls: Any) -> Writer:
-    def write(value: Any, path: Path) -> str:
-        pairs = sorted((_write(key, path), _write(value[key], path)) for key in value)
-        inside = ", ".join(f"{key}: {content}" for key, content in pairs)
-        return _wrapped(cls, (dict,), f"{{{inside}}}")
-
-    return write
+def _mapping(cls: Any, value: Any, path: Path) -> str:
+    pairs = sorted((_write(key, path), _write(value[key], path)) for key in value)
+    inside = ", ".join(f"{key}: {content}" for key, content in pairs)
+    return _wrapped(cls, (dict,), f"{{{inside}}}")
 
 
 def _partial(value: Any, path: Path) -> str:

@@ -388,8 +388,8 @@ def test_attempts_have_results() -> None:
             {"answers": {Reserve: int}},
             "the answer for Reserve must be .* got the class int",
         ),
-        (pure(1), {"limit": 2.5}, "limit must be a number of operations, got 2.5"),
-        (pure(1), {"limit": True}, "limit must be a number of operations, got True"),
+        (pure(1), {"limit": 2.5}, "limit must be a whole number >= 1, got 2.5"),
+        (pure(1), {"limit": True}, "limit must be a whole number >= 1, got True"),
     ],
 )
 def test_wrong_arguments_are_refused_with_advice(
@@ -400,7 +400,7 @@ def test_wrong_arguments_are_refused_with_advice(
 
 
 def test_a_limit_below_one_is_refused() -> None:
-    with pytest.raises(ValueError, match="limit must be at least 1 operation, got 0"):
+    with pytest.raises(ValueError, match="limit must be a whole number >= 1, got 0"):
         dry_run(pure(1), limit=0)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor._quoting import quoted
+from effactor._arguments import count
 from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
 from effactor.programs._program import Handle, Program
@@ -75,7 +75,7 @@ def dry_run(
         ValueError: If *limit* is below 1.
     """
     program = a_program("dry_run", "program", program)
-    _check_limit(limit)
+    count("dry_run", "limit", limit)
     recorder = Recorder(f"/{name_of(program)}#1", limit)
     operations = Operations(recorder, Answers(answers))
     # Outermost, so it gets the effects that the program leaves unhandled.
@@ -90,10 +90,3 @@ def dry_run(
         return Trace(tuple(recorder.records), outcome)
     # Outside the `except`, so that the signal does not show in the traceback.
     raise error
-
-
-def _check_limit(limit: Any) -> None:
-    if isinstance(limit, bool) or not isinstance(limit, int):
-        raise TypeError(f"dry_run: limit must be a number of operations, got {quoted(limit)}")
-    if limit < 1:
-        raise ValueError(f"dry_run: limit must be at least 1 operation, got {quoted(limit)}")

@@ -7,6 +7,7 @@ taken back if it is interrupted before it goes on.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
@@ -80,24 +81,16 @@ def settle(rules: Any) -> None:
         waiter.serve(given)
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Waiting:
     """A fiber that waits in line."""
 
-    __slots__ = ("_describe", "_line", "fiber", "operation", "rules", "serve")
-
-    def __init__(
-        self,
-        fiber: Fiber,
-        operation: Any,
-        rules: Any,
-        describe: Callable[[], str],
-        serve: Callable[[Any], None],
-    ) -> None:
-        self.fiber: Fiber = fiber
-        self.operation: Any = operation
-        self.rules: Any = rules  # the contents and rules of what it waits at
-        self._describe = describe
-        self.serve: Callable[[Any], None] = serve  # lets the fiber go on with what it was given
+    fiber: Fiber
+    operation: Any
+    rules: Any  # the contents and rules of what it waits at
+    describe: Callable[[], str]  # says what is waited for
+    serve: Callable[[Any], None]  # lets the fiber go on with what it was given
+    _line: WaitQueue[Any, Any] = field(init=False)
 
     def begin(self, line: WaitQueue[Any, Any], wanted: Any = None) -> Any:
         """Join a line with what it asks for, and suspend the fiber."""
@@ -110,10 +103,6 @@ class Waiting:
         self._line.leave(self)
         settle(self.rules)
         return True
-
-    def describe(self) -> str:
-        """Say what is waited for."""
-        return self._describe()
 
 
 def _undo(rules: Any, take_back: Callable[[Any], object], given: Any) -> None:

@@ -139,14 +139,12 @@ def search(
                 ran(number, run)
             if progress is not None:
                 progress(found.runs, found.steps)
-            if run.error is not None and type(run.error) is not Redundant:
-                found.failing, found.draw = run, draw
-                break
             if audit is not None and run.error is None:
                 found.unstable = audit(number, run, draw)
-                if found.unstable is not None:
-                    found.failing, found.draw = run, draw
-                    break
+            has_failed = run.error is not None and type(run.error) is not Redundant
+            if has_failed or found.unstable is not None:
+                found.failing, found.draw = run, draw
+                break
             if found.runs % RUNS_BETWEEN_COLLECTIONS == 0:
                 gc.collect(1)
             if deadline is not None and perf_counter() >= deadline:
