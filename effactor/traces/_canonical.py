@@ -193,7 +193,7 @@ def _wrapped(cls: type[Any], plain: tuple[type[Any], ...], text: str) -> str:
 
 def _sequence(cls: type[Any], value: Any, path: Path) -> str:
     inside = ", ".join(_write(content, path) for content in value)
-    if issubclass(cls, tuple):
+    if tuple in cls.__mro__:
         return _wrapped(cls, (tuple,), f"({inside},)" if len(value) == 1 else f"({inside})")
     return _wrapped(cls, (list,), f"[{inside}]")
 

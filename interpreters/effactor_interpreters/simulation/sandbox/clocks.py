@@ -56,7 +56,7 @@ def install(patches: Patches) -> None:
         patches.put_inside(time, name, partial(_broken_down, getattr(time, name)))
     patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
-    patches.put_inside(time, "sleep", lambda world, seconds: world.threads.sleep(seconds))
+    patches.put_inside(time, "sleep", _sleep)
     for real, stand_in in _STAND_INS.items():
         patches.put_for_users(real, stand_in)
     patches.put_for_users(dt, _module)
@@ -76,6 +76,10 @@ def _of_machine(world: SimulatedWorld, clock: int) -> float:
 
 def _of_machine_ns(world: SimulatedWorld, clock: int) -> int:
     return world.clocks.wall_nanoseconds() if clock == time.CLOCK_REALTIME else _nanoseconds(world)
+
+
+def _sleep(world: SimulatedWorld, seconds: float) -> None:
+    world.threads.sleep(seconds)
 
 
 def _asctime(real: Any, _: SimulatedWorld, *moment: Any) -> Any:
