@@ -7,6 +7,7 @@ import math
 import random
 import selectors
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -95,7 +96,7 @@ def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
     for seed in range(scaled(60)):
         with asyncio.Runner(loop_factory=Impatient) as runner:
             expected = runner.run(mixed(seed))
-        run = simulate(lambda seed=seed: mixed(seed), seed, order="asyncio", max_delay=1)  # type: ignore[misc]
+        run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
         assert (run.error, run.value, run.recorded.widths) == (None, expected, []), seed
 
 

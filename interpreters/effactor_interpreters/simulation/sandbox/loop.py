@@ -264,7 +264,7 @@ class SimulatedLoop(NetworkLoop):
     """
 
     # What the inherited methods read. asyncio's `__init__` would take as long as a step.
-    slow_callback_duration = 0.1
+    slow_callback_duration: float = 0.1
     _debug = False
     _task_factory: Any = None
     _exception_handler: Any = None
