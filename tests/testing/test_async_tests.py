@@ -161,6 +161,9 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     async def test_skips(self):
         if is_simulated(): self.skipTest("needs another loop")
 
+    @unittest.skip("is not counted")
+    async def test_skipped(self): ...
+
     @unittest.expectedFailure
     async def test_expects(self): assert is_simulated()
 
@@ -191,7 +194,7 @@ async def test_two(): await asyncio.gather(asyncio.sleep(0.001), asyncio.sleep(0
 async def test_asks(): os.system("")
 """
     result = session(body, *AUTO, "--explore", FEW, "-q")
-    result.assert_outcomes(passed=10, failed=1, xfailed=2)
+    result.assert_outcomes(passed=10, failed=1, xfailed=2, skipped=1)
     result.stdout.fnmatch_lines_random(
         [
             "E *EscapedEffect: os.system at test_it.py:*",

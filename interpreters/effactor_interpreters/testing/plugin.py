@@ -35,7 +35,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the mark; collect findings where reports come together."""
     config.addinivalue_line(
         "markers",
-        "explore(schedules=1000, seed=0, strategy='portfolio', time='async', ...): run an async "
+        "explore(schedules=1000, seed=0, strategy='portfolio', max_delay=1.0, ...): run an async "
         "test, or a test with the fixture sim, under many schedules; the arguments are those of "
         "effactor.interpreters.explore",
     )
@@ -162,7 +162,9 @@ class Told:
         data: Any = getattr(report, "effactor_finding", None)
         if data is None:
             return
-        finding = self._findings[report.nodeid] = finding_of(data)
+        finding = finding_of(data)
+        if not report.skipped or hasattr(report, "wasxfail"):
+            self._findings[report.nodeid] = finding
         self._notes += finding.notes
         if report.passed:
             for name, count in finding.hits.items():

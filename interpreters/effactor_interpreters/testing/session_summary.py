@@ -65,7 +65,7 @@ def counted(findings: Mapping[str, Finding], examples: int | None) -> Iterator[s
         findings: By the name of the test.
         examples: How many tests to name for each reason; None for all.
     """
-    total = Counter(finding.counted for finding in findings.values())
+    total = Counter[str](finding.counted for finding in findings.values())
     line = f"tests: {total['explored']:,} explored"
     others = "with only one schedule", "not explored"
     yield ", ".join([line, *(f"{total[kind]:,} {kind}" for kind in others if total[kind])])
