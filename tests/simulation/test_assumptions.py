@@ -127,7 +127,8 @@ def test_a_finding_that_asyncio_can_produce_does_not_say_so() -> None:
         failure = explore(race, seed=seed, strategy="random").failure
         assert failure is not None
         assert not failure.needs_any_order
-    assert not explore(race, order="asyncio", max_delay=0).ok
+    assert "jitter=0" in str(explore(race, order="asyncio", max_delay=0))
+    assert explore(race, order="asyncio", max_delay=0, jitter=0).exhausted
 
 
 def stale_cache(seconds: float, queries: int) -> Test:
@@ -242,6 +243,23 @@ def test_the_delay_that_a_verdict_names_reaches_the_timer() -> None:
     assert failure is not None
     assert isinstance(failure.error, AskTimeout)
     assert explore(happy_path, 200, max_delay=4.49).ok
+
+
+def test_a_bare_timeout_error_is_a_finding_once_the_delay_was_raised() -> None:
+    async def test() -> None:
+        await asyncio.wait_for(slow(0.5), 5)
+
+    (delay,) = explore(test).out_of_reach.values()
+    assert "TimeoutError" in str(explore(test, max_delay=delay).failure)
+
+
+def test_a_timer_that_fires_in_the_end_hides_no_earlier_one_of_its_name() -> None:
+    async def test() -> None:
+        for work in (1, 100):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(slow(work), 10)
+
+    assert list(explore(test).out_of_reach.values()) == [9]
 
 
 def test_a_timer_that_fired_or_that_no_delay_reaches_is_not_named() -> None:

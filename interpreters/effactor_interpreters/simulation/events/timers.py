@@ -113,7 +113,7 @@ class VirtualTimer:
         """
         if self.is_work and beats and not other.is_pause:
             return False
-        if exact and not (self.is_work and other.is_work):
+        if exact and (self.latest == self.when or not other.is_work):
             return self < other
         return (self.latest if other.latest > other.when else self.when) < other.when
 
@@ -191,7 +191,7 @@ class Reach:
     is what that timer needs.
 
     Attributes:
-        needed: The least delay in all that each timer has needed, in nanoseconds; 0 if it fired.
+        needed: The least delay in all that each timer has needed, in nanoseconds.
     """
 
     def __init__(self, timers: Timers) -> None:

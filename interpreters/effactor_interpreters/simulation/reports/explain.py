@@ -309,6 +309,8 @@ def _hint(failure: Failure) -> list[str]:
     hints: list[str] = []
     if any(text.endswith(_LATE) for text in failure.deviations):
         hints.append("if your system is never so late, explore with a smaller max_delay")
+    elif "order asyncio" in failure.conditions and any("sleep of" in t for t in failure.deviations):
+        hints.append("a sleep stands for work, whose length varies; jitter=0 makes sleeps exact")
     if failure.needs_any_order:
         hints.append(
             'asyncio does not produce this order of ready tasks; order="asyncio" keeps its own'

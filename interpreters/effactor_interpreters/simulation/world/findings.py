@@ -9,7 +9,6 @@ test could pass although the program is wrong.
 
 from __future__ import annotations
 
-import math
 from collections import deque
 from collections.abc import Mapping
 from datetime import date, time, timedelta
@@ -27,6 +26,7 @@ from effactor.traces._record import brief
 from effactor_interpreters.fibers.signals import note
 from effactor_interpreters.runtime.lifecycle.supervision import names_error
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
 from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
 
 if TYPE_CHECKING:
@@ -177,12 +177,12 @@ class Unheard:
         """Tell whether an error that ends the run says only that a timeout came early.
 
         Tests guard themselves with `wait_for` and `timeout`. A delay lets a short timeout beat
-        what it limits, so each of these would fail.
+        what it limits, so each of these would fail. A `max_delay` above the default asks for that.
         """
         inner: Any = error
         while len(getattr(inner, "exceptions", ())) == 1:  # of a task group
             inner = inner.exceptions[0]
-        early = self.is_timeout_early and self._world.conditions.max_delay < math.inf
+        early = self.is_timeout_early and self._world.conditions.max_delay <= MAX_DELAY
         if early and type(inner) is TimeoutError:
             self.allowed["TimeoutError (came early)"] = 1
             return True

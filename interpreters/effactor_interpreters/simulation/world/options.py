@@ -190,12 +190,15 @@ class Options:
         if timers and world.timers.heap:
             busy = bool(ready or world.arrivals)
             for firing in self._firings(busy=busy, early=busy or bool(late)):
-                is_due = self._exact and firing.timer.when <= now and not self._comes_last(firing)
+                timer = firing.timer
+                is_due = self._exact and timer.when <= now and not self._comes_last(firing)
                 (first if is_due else last).append(firing)
-            if self._exact and any(
-                type(each) is Firing and not each.timer.is_work for each in first
-            ):
-                ready = [event for event in ready if type(event) is not WakeUp]
+                if (
+                    is_due
+                    and timer.latest == timer.when
+                    and not (timer.is_work and self._max_delay)
+                ):
+                    ready = [event for event in ready if type(event) is not WakeUp]
         return first + ready + last + late
 
     def _firings(self, *, busy: bool, early: bool) -> list[Firing]:
@@ -301,8 +304,10 @@ class Options:
         self.delayed += firing.delay
         if timer.is_work:
             self.reach.note(max(timer.when, world.nanoseconds) - self.delayed)
-        elif timer.lasts:
+        elif firing.is_early:
             self.reach.needed[timer] = 0
+        else:
+            self.reach.needed.pop(timer, None)  # it says nothing of others with its name
         for other in options if firing.delay else ():
             due = max(world.nanoseconds, other.timer.when if type(other) is Firing else 0)
             if due < timer.when:
