@@ -158,7 +158,7 @@ async def between_processes(effort: Effort, url: str) -> list[Row]:
     """Ask an actor in another process, one ask after the other, and many at once."""
     import redis.asyncio
 
-    child = subprocess.Popen(  # noqa: ASYNC220, S603 - our own file, before anything is measured
+    child = subprocess.Popen(  # noqa: ASYNC220 - our own file, before anything is measured
         [sys.executable, "-m", "benchmarks.processes", url],
         stdout=subprocess.PIPE,
         encoding="utf-8",
@@ -215,7 +215,7 @@ def redis_server() -> Generator[str]:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     options = f"--port {port} --bind 127.0.0.1 --save '' --appendonly no".split()
-    server = subprocess.Popen(  # noqa: S603
+    server = subprocess.Popen(
         ["redis-server", *(each.strip("'") for each in options)],  # noqa: S607 - wherever it is
         stdout=subprocess.PIPE,
         encoding="utf-8",

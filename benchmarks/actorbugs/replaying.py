@@ -74,7 +74,7 @@ def replayed(recorded: Sequence[Recorded], hash_seed: str) -> list[str]:
         RuntimeError: If the process fails.
     """
     path = os.pathsep.join(sys.path)
-    done = subprocess.run(  # noqa: S603 - this module itself
+    done = subprocess.run(
         [sys.executable, "-m", __spec__.name, "--tokens"],
         env=os.environ | {"PYTHONHASHSEED": hash_seed, "PYTHONPATH": path},
         input=json.dumps([(run.program, run.token) for run in recorded]),

@@ -206,7 +206,7 @@ class Reach:
             return
         recent[:] = [timer for timer in recent if not (timer.cancelled or timer.is_work)]
         self._noted = on_time, len(recent)
-        for timer in sorted(recent, key=attrgetter("when")):
+        for timer in sorted(recent, key=attrgetter("when")) if recent else ():
             if timer.is_pause:
                 break  # nothing is late beyond it
             self.needed[timer] = timer.when - on_time

@@ -22,7 +22,6 @@ distant timeout.
 from __future__ import annotations
 
 from gc import get_referents
-from sys import intern
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -132,13 +131,11 @@ def place_of(suspended: Any) -> list[Any]:
     """Say where a coroutine waits, and with which variables.
 
     Returns:
-        For each frame, the innermost last: its code, the instruction as text and the values of its
-        variables.
+        For each frame, the innermost last: its code, the instruction as a float (unlike a counter)
+        and the values of its variables.
     """
     frames = frames_of(suspended)
-    return [
-        part for f in frames for part in (f.f_code, intern(str(f.f_lasti)), *f.f_locals.values())
-    ]
+    return [part for f in frames for part in (f.f_code, float(f.f_lasti), *f.f_locals.values())]
 
 
 class WakeUps:
@@ -194,7 +191,7 @@ class WakeUps:
             All of them, in the default order: who has let others go on comes after what was
             under way then.
         """
-        ready = self.ready = [event for event in self.ready if not event.callback.cancelled()]
+        ready = self.ready = [event for event in self.ready if not event.callback._cancelled]  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         if not ready or (len(ready) == 1 and not others):
             return [*others, *ready]
         able: list[WakeUp] = []
@@ -254,11 +251,11 @@ class WakeUps:
 
 
 def _is(one: Any, other: Any) -> bool:
-    return one is other or (type(one) is int and one == other)
+    return one is other or (type(one) is type(other) in {int, float} and one == other)
 
 
 def _is_like(one: Any, other: Any) -> bool:
-    return one is other or (type(one) is int and type(other) is int)
+    return (type(one) is int and type(other) is int) or _is(one, other)
 
 
 def _is_same(one: list[Any], other: list[Any], same: Callable[[Any, Any], bool] = _is) -> bool:

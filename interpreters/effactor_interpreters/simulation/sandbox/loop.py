@@ -437,12 +437,12 @@ class SimulatedLoop(NetworkLoop):
 
     def _schedule(self, handle: Callback, args: tuple[Any, ...]) -> None:
         """Let a callback run: within this step, or as an event."""
-        world, function = self._world, handle.function
+        world, function = self._world, handle._callback  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         who: Any = getattr(function, "__self__", None)
         # Not any method of theirs lets them go on: `task.cancel` is a callback like others.
         if issubclass(type(who), Task) and getattr(function, "__name__", "") in _STEPS:
             work: Any = None if args else who.get_coro()  # else it has waited for a future
-            path = self.path_of(who)
+            path = getattr(who, "effactor_path", "") or self.path_of(who)
             if path in self._of_libraries:
                 self._look_for_user(who)
             maker, who.effactor_maker = who.effactor_maker, ""

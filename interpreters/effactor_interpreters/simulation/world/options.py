@@ -218,8 +218,8 @@ class Options:
             is_far = (first.when > until or first.when > now + left) and not first.cancelled
             if is_far or not (beats or self._exact):
                 return []
-        if world.paused:
-            due = world.timers.due_except(world.injector_made.state.stops, beats=beats)
+        if world.injector is not None and world.paused:
+            due = world.timers.due_except(world.injector.state.stops, beats=beats)
         else:
             due = world.timers.due(beats=beats)
         if not due:
