@@ -16,7 +16,7 @@ import sys
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from simulation.generated import generated
+from simulation.generated import MAX_DELAY, generated
 from simulation.generated_sharing import sharing
 from simulation.generated_tasks import tasks
 
@@ -80,12 +80,16 @@ class Comparison:
         if self._estimated(seed) > self.limit:
             self.too_large += 1
             return
-        full = explore(self._scenario(seed, expected), self.limit, strategy="exhaustive")
+        full = explore(
+            self._scenario(seed, expected), self.limit, strategy="exhaustive", max_delay=MAX_DELAY
+        )
         if full.ok and not full.exhausted:
             self.too_large += 1
             return
         # Of its runs some show nothing new, so a small program may take more of them.
-        reduced = explore(self._scenario(seed, found), 2 * self.limit, strategy="dpor")
+        reduced = explore(
+            self._scenario(seed, found), 2 * self.limit, strategy="dpor", max_delay=MAX_DELAY
+        )
         if not full.ok:
             self.deadlocking += 1
             if reduced.ok:
@@ -111,7 +115,8 @@ class Comparison:
         """
         scenario = self._scenario(seed, set())
         probes = (
-            simulate(scenario, probe, max_delay=1.0).recorded.widths for probe in range(PROBES)
+            simulate(scenario, probe, max_delay=MAX_DELAY).recorded.widths
+            for probe in range(PROBES)
         )
         return sum(math.prod(widths) for widths in probes) / PROBES
 

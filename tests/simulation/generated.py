@@ -41,6 +41,9 @@ from effactor.programs import Timer, schedule_once, stash, unstash_all
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
+MAX_DELAY = 100
+"""Reaches every timeout of these programs, and of those in the other `generated` modules."""
+
 
 @dataclass(frozen=True)
 class Add(Message[int, Any]):

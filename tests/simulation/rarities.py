@@ -13,7 +13,7 @@ import sys
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
-from simulation.generated import generated
+from simulation.generated import MAX_DELAY, generated
 
 from benchmarks.actorbugs.shrinking import AIM, Shrunk, by_result, share, shrunk
 from effactor.errors import Violation
@@ -43,7 +43,7 @@ def rare(seed: int) -> Callable[[Simulation], None] | None:
         scenario(sim)
         seen.extend(outcomes)
 
-    explore(noted, 120, strategy="random", seed=seed)
+    explore(noted, 120, strategy="random", seed=seed, max_delay=MAX_DELAY)
     target, _ = Counter(seen).most_common()[-1]
     if target == seen[0]:
         return None
@@ -75,11 +75,13 @@ def measured(programs: Iterable[int], seeds: int, limit: int, strategy: str) -> 
         if scenario is None:
             continue
         # Level by level, from the default order: the first failure has the fewest deviations.
-        least = explore(scenario, limit, strategy="deviations").failure
+        least = explore(scenario, limit, strategy="deviations", max_delay=MAX_DELAY).failure
         if least is not None:
             fewest = len(least.deviations)
             results.append(
-                shrunk(f"program {seed}", scenario, fewest, seeds, limit, strategy, max_delay=1.0)
+                shrunk(
+                    f"program {seed}", scenario, fewest, seeds, limit, strategy, max_delay=MAX_DELAY
+                )
             )
     return results
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add, Teller, moving
 from races import count
+from simulation.generated import MAX_DELAY
 from simulation.rarities import measured, rare
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
@@ -142,7 +143,11 @@ def test_a_long_livelock_is_shrunk_in_fewer_runs(monkeypatch: pytest.MonkeyPatch
 def test_shrinking_ends_with_its_time() -> None:
     for seed in range(4):
         scenario = rare(seed)
-        failure = None if scenario is None else explore(scenario, seed=seed, budget=60).failure
+        failure = (
+            None
+            if scenario is None
+            else explore(scenario, seed=seed, budget=60, max_delay=MAX_DELAY).failure
+        )
         if failure is not None and scenario is not None and failure.deviations:
             failing = replay(scenario, failure.token)
             trials_of = trials.Trials(scenario, seed, 10_000)
@@ -173,7 +178,7 @@ def test_shrinking_keeps_within_its_runs(monkeypatch: pytest.MonkeyPatch) -> Non
         if scenario is None:
             continue
         runs[0] = 0
-        failure = explore(scenario, 100, seed=seed, strategy="pos").failure
+        failure = explore(scenario, 100, seed=seed, strategy="pos", max_delay=MAX_DELAY).failure
         if failure is not None:
             shrunk += 1
             assert failure.reruns == runs[0] <= shrinking.RERUNS

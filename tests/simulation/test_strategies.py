@@ -11,7 +11,7 @@ import pytest
 from common import Get
 from effort import scaled
 from simulation.comparing import Comparison
-from simulation.generated import Add, Double, Nap, Node, generated, one_by_one
+from simulation.generated import MAX_DELAY, Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
 
 from effactor import (
@@ -181,7 +181,7 @@ def test_dpor_misses_nothing_that_it_once_did(seed: int) -> None:
 def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
     """The exhaustive search takes 10,296 runs for these nine."""
     outcomes: set[str] = set()
-    assert explore(generated(7015, outcomes), strategy="dpor").exhausted
+    assert explore(generated(7015, outcomes), strategy="dpor", max_delay=MAX_DELAY).exhausted
     assert len(outcomes) == 9
 
 

@@ -52,6 +52,9 @@ SCENARIOS: tuple[Scenario, ...] = (
 
 CONDITIONS = topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
 
+MAX_DELAY = 100
+"""Reaches the timeouts and leases of all scenarios."""
+
 SCHEDULES_A_WORKLOAD = 10
 
 PART = 100
@@ -117,7 +120,7 @@ def campaign(
         left = min(SCHEDULES_A_WORKLOAD, limit - report.schedules)
         if left <= 0:
             break
-        conditions = CONDITIONS.get(scenario.__name__, {})
+        conditions = {"max_delay": MAX_DELAY} | CONDITIONS.get(scenario.__name__, {})
         run = with_workload(scenario, workload, report.seen)
         verdict = explore(run, left, seed=workload, **conditions)
         report.schedules += verdict.runs
