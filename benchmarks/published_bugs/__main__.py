@@ -1,0 +1,143 @@
+"""Let effactor and detangle look for published bugs, in the releases before and after each fix.
+
+Each release gets an environment in a folder outside of the repository. The commands `python3.11`
+and `python3.12` must exist.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import median_high
+from typing import Final
+
+from benchmarks.actorbugs.arguments import count
+from benchmarks.actorbugs.tables import table
+from benchmarks.published_bugs.catalogue import BUGS, Bug, Release
+from benchmarks.published_bugs.searching import TOOLS
+
+ROOT: Final = Path(__file__).parents[2]
+EVERYWHERE: Final = ("detangle==0.1.0", "returns", "typing-extensions")
+PATIENCE: Final = 300
+"""Seconds for the searches of one tool in one release."""
+
+
+@dataclass(frozen=True)
+class Search:
+    """How many schedules were run, and the error of the last one; empty if all passed."""
+
+    schedules: int
+    error: str
+
+
+@dataclass(frozen=True)
+class Result:
+    """What one tool did: its searches in the release with the bug, and one in the fixed release."""
+
+    before: Sequence[Search]
+    after: Search
+
+    @property
+    def is_found(self) -> bool:
+        """Whether each search failed, and the fix ends that."""
+        return all(search.error for search in self.before) and not self.after.error
+
+    @property
+    def cannot_run(self) -> bool:
+        """Whether the first schedule fails each time, with the fix or without it."""
+        return all(search.error and search.schedules == 1 for search in (*self.before, self.after))
+
+    def cells(self) -> tuple[str, str]:
+        """Write the median of the schedules until a failure, and what the fixed release did."""
+        if self.cannot_run:
+            return "cannot run", "-"
+        if self.after.error:
+            return "unclear", "fails"
+        missed = sum(not search.error for search in self.before)
+        found = f"{median_high(search.schedules for search in self.before):,}"
+        if missed:
+            found = "not found" if missed == len(self.before) else f"{found}, {missed} missed"
+        return found, "passes"
+
+
+def install(release: Release, cache: Path) -> Path:
+    """Make an environment with a release, unless that was done, and return its Python."""
+    folder = cache / release.name.replace(" ", "-")
+    needs = [*release.packages.split(), *EVERYWHERE]
+    done = folder / "installed.txt"
+    if not (done.exists() and done.read_text(encoding="utf-8").split() == needs):
+        python = shutil.which(f"python{release.python}")
+        if python is None:
+            sys.exit(f"{release.name} needs the command python{release.python}; add it to PATH")
+        subprocess.run([python, "-m", "venv", "--clear", "--without-pip", folder], check=True)
+        pip = [sys.executable, "-m", "pip", "--quiet", "--python", str(folder)]
+        subprocess.run([*pip, "install", *needs], check=True)
+        done.write_text("\n".join(needs), encoding="utf-8")
+    return folder / "bin" / "python"
+
+
+def search(
+    tool: str, bug: Bug, release: Release, searches: int, options: argparse.Namespace
+) -> list[Search]:
+    """Search in a process that has the release, and tell each error."""
+    python = install(release, options.cache.resolve())
+    arguments = [tool, bug.name, release.module, str(options.limit), str(searches)]
+    lines = subprocess.check_output(
+        [python, "-m", "benchmarks.published_bugs.searching", *arguments],
+        env=os.environ | {"PYTHONPATH": f"{ROOT}{os.pathsep}{ROOT / 'interpreters'}"},
+        text=True,
+        timeout=PATIENCE,
+    )
+    found = [Search(*json.loads(line)) for line in lines.splitlines()]
+    for one in found:
+        print(f"{release.name}, {tool}: {one.schedules}: {one.error or 'passes'}", file=sys.stderr)
+    return found
+
+
+def row(bug: Bug, results: Sequence[Result]) -> list[str]:
+    repository, number = bug.report
+    found, fixed = zip(*(result.cells() for result in results), strict=True)
+    return [
+        bug.before.name,
+        f"[{bug.title}](https://github.com/{repository}/issues/{number})",
+        ", ".join(bug.needs) or "-",
+        *found,
+        f"{bug.after.name}: {' / '.join(dict.fromkeys(fixed))}",
+    ]
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Print a table in Markdown; the status is 1 if the first tool has not found each bug."""
+    parser = argparse.ArgumentParser("python -m benchmarks.published_bugs", description=__doc__)
+    names = [bug.name for bug in BUGS]
+    parser.add_argument("--only", choices=names, action="append", help="may be given again")
+    parser.add_argument("--tool", choices=TOOLS, action="append", help="may be given again")
+    parser.add_argument("--seeds", type=count, default=5, help="how many searches")
+    parser.add_argument("--limit", type=count, default=1000, help="schedules to try in each")
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "effactor-releases")
+    parser.add_argument("--cache", type=Path, default=cache, help="folder for the releases")
+    options = parser.parse_args(arguments)
+    bugs = [bug for bug in BUGS if bug.name in (options.only or names)]
+    tools: list[str] = options.tool or list(TOOLS)
+
+    def measure(tool: str, bug: Bug) -> Result:
+        before = search(tool, bug, bug.before, options.seeds, options)
+        return Result(before, *search(tool, bug, bug.after, 1, options))
+
+    results = [[measure(tool, bug) for tool in tools] for bug in bugs]
+    found = [sum(result.is_found for result in mine) for mine in zip(*results, strict=True)]
+    total = ["**found**", "", "", *(f"**{number} of {len(bugs)}**" for number in found), ""]
+    head = ["release", "bug", "needs", *tools, "fixed release"]
+    print(table(head, [*map(row, bugs, results), total]))
+    return int(found[0] < len(bugs))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
