@@ -38,6 +38,7 @@ class Bug:
     Attributes:
         report: The repository on GitHub and the number of the issue or pull request.
         needs: What the test uses besides tasks and sleeps.
+        reorder: The option of detangle; off where the fixed release fails with it.
     """
 
     test: Callable[[Any, Cancel], Coroutine[Any, Any, None]]
@@ -46,6 +47,7 @@ class Bug:
     before: Release
     after: Release
     needs: tuple[Literal["network", "thread", "cancellation"], ...] = ()
+    reorder: bool = True
 
     @property
     def name(self) -> str:
@@ -99,6 +101,7 @@ BUGS: Final = (
         Release("httpcore==1.0.9 anyio==4.16.0", "httpcore"),
         Release("httpcore2==2.18.2 anyio==4.16.0", "httpcore2"),  # only this fork has the fix
         ("network", "cancellation"),
+        reorder=False,
     ),
     Bug(
         scenarios.joined_queue,

@@ -26,7 +26,7 @@ SPINNING: Final = 0.2
 async def one_may_give_up(cancel: Cancel, *jobs: Coroutine[Any, Any, None]) -> None:
     """Run jobs concurrently. Any one of them may be cancelled, and the others must succeed."""
     tasks = [asyncio.create_task(job) for job in jobs]
-    chosen = random.choice(tasks)  # noqa: S311 - both tools seed it for each run
+    chosen = random.choice(tasks)
     await cancel(chosen)
     await asyncio.wait(tasks)
     for task in tasks:

@@ -11,30 +11,26 @@ import json
 import logging
 import sys
 import warnings
-from collections.abc import Callable, Coroutine
 from importlib import import_module
 from typing import Any, Final
 
-from benchmarks.published_bugs.catalogue import BUGS
+from benchmarks.published_bugs.catalogue import BUGS, Bug
 from benchmarks.published_bugs.fakes import WORK
-from benchmarks.published_bugs.scenarios import Cancel
 from effactor.interpreters import cancel_anywhere, explore
 
-Test = Callable[[Cancel], Coroutine[Any, Any, None]]
 
-
-def with_effactor(test: Test, seed: int, limit: int) -> tuple[int, str]:
+def with_effactor(bug: Bug, library: Any, seed: int, limit: int) -> tuple[int, str]:
     async def cancel(task: asyncio.Task[None]) -> None:
         cancel_anywhere(task)
 
     async def scenario() -> None:
-        await test(cancel)
+        await bug.test(library, cancel)
 
     verdict = explore(scenario, limit, seed)
     return verdict.runs, "" if verdict.failure is None else repr(verdict.failure.error)
 
 
-def with_detangle(test: Test, seed: int, limit: int) -> tuple[int, str]:
+def with_detangle(bug: Bug, library: Any, seed: int, limit: int) -> tuple[int, str]:
     detangle = import_module("detangle")
 
     async def cancel(task: asyncio.Task[None]) -> None:
@@ -46,10 +42,16 @@ def with_detangle(test: Test, seed: int, limit: int) -> tuple[int, str]:
             detangle.inject_cancellation(task)
 
     async def scenario() -> None:
-        await test(cancel)
+        await bug.test(library, cancel)
 
-    options = {"shrink": False, "database": False, "timer_jitter": WORK, "patch_time": True}
-    options["max_steps"] = 10_000  # as effactor's default
+    options: dict[str, object] = {
+        "shrink": False,
+        "database": False,
+        "timer_jitter": WORK,
+        "patch_time": True,
+        "reorder": bug.reorder,
+        "max_steps": 10_000,  # effactor's default
+    }
     try:
         return detangle.explore(scenario, runs=limit, seed=seed, **options).runs, ""
     except detangle.BugFound as found:
@@ -57,8 +59,8 @@ def with_detangle(test: Test, seed: int, limit: int) -> tuple[int, str]:
 
 
 TOOLS: Final = {"effactor": with_effactor, "detangle": with_detangle}
-"""By name: a function of the test, the seed and the most schedules to try, which returns how many
-were run, and the error of the last one if it failed."""
+"""By name: a function of the bug, the library, the seed and the most schedules to try, which
+returns how many were run, and the error of the last one if it failed."""
 
 
 def main(tool: str, name: str, module: str, limit: str, searches: str) -> None:
@@ -68,9 +70,7 @@ def main(tool: str, name: str, module: str, limit: str, searches: str) -> None:
     import_module(module)
     library = import_module(module.partition(".")[0])
     for number in range(int(searches)):
-        found = TOOLS[tool](
-            lambda cancel: bug.test(library, cancel), number * int(limit), int(limit)
-        )
+        found = TOOLS[tool](bug, library, number * int(limit), int(limit))
         print(json.dumps(found), flush=True)
 
 

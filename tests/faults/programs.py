@@ -474,7 +474,7 @@ CASES: Final[list[Case]] = [
         caching(looks_again=True),
         {"faults": Faults(buggify=True)},
     ),
-    ("lossy", telling(again=False), retrying("k"), {"lossy": True}),
+    ("lossy", telling(again=False), retrying("k"), {"lossy": True, "max_delay": 5}),
     ("duplicating", adding(""), adding("k"), {"duplicating": True}),
     ("unordered", setting(0, 0), setting(1, 2), {"delivery": "unordered"}),
 ]

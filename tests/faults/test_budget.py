@@ -381,7 +381,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
     assert "shrunk to 1 fault:" in report
     assert "fault: teller crashed after step 1 of its programs" in report
     assert "<- fault" in report
-    assert "latency" not in report
+    assert "max_delay" not in report
 
     @program
     def hasty(account: ActorRef[Any]) -> Do[int, AskFailed]:
@@ -389,7 +389,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
 
     failure = explore(lambda sim: sim.run(hasty(sim.spawn(Account, "a")))).failure
     assert failure is not None
-    assert "explore with max_delay=0" in failure.explain()
+    assert "explore with a smaller max_delay" in failure.explain()
 
 
 @pytest.mark.slow

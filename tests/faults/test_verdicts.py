@@ -119,6 +119,6 @@ def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
     failure = explore(telling(again=False), lossy=True, max_delay=0).failure
     assert failure is not None
     assert (
-        "(strategy portfolio, seed 0, order any, max_delay 0 s, lossy); shrunk to 1 fault:"
+        "(strategy portfolio, seed 0, max_delay 0 s, lossy); shrunk to 1 fault:"
         in failure.explain()
     )

@@ -128,15 +128,15 @@ async def double_load(_: Simulation) -> None:
             lost_update,
             (
                 "both read Table.rows['balance'] before either wrote it: "
-                'later#1 at `balance = await table.get("balance")`, '
-                'pay#1 at `balance = await table.get("balance")`'
+                'pay#1 at `balance = await table.get("balance")`, '
+                'later#1 at `balance = await table.get("balance")`'
             ),
         ),
         (
             lost_count,
             (
                 "both read count before either wrote it: "
-                "later#1 at `count += await one()`, add#1 at `count += await one()`"
+                "add#1 at `count += await one()`, later#1 at `count += await one()`"
             ),
         ),
         (
@@ -150,7 +150,7 @@ async def double_load(_: Simulation) -> None:
             double_load,
             (
                 "both read cache['page'] before either wrote it: "
-                'later#1 at `if "page" not in cache:`, load#1 at `if "page" not in cache:`'
+                'load#1 at `if "page" not in cache:`, later#1 at `if "page" not in cache:`'
             ),
         ),
         (

@@ -16,6 +16,7 @@ import races
 
 from effactor.interpreters import Simulation, explore, replay
 from effactor_interpreters.simulation.exploration.processes import _merged, _Part  # pyright: ignore[reportPrivateUsage]
+from effactor_interpreters.simulation.exploration.search import Counted
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -124,14 +125,13 @@ def test_no_schedule_begins_after_the_budget_is_spent(jobs: int) -> None:
 
 
 def test_of_two_failures_the_one_of_the_lower_number_counts() -> None:
-    late = _Part(
-        [(1, 10, 5, {"a": 1}, (), {"drop": 1}, {}), (5, 50, 5, {"a": 1}, (), {"drop": 1}, {})],
-        failure=(5, 50, {}),
-    )
-    early = _Part(
-        [(1, 10, 5, {"a": 1}, (), {"drop": 1}, {}), (2, 20, 5, {"a": 1}, (), {"drop": 1}, {})],
-        failure=(2, 20, {0: 1}),
-    )
+    def part(number: int, choices: dict[int, int]) -> _Part:
+        runs: dict[int, Counted] = {
+            each: (10 * each, 5, {"a": 1}, (), {"drop": 1}, {}, (), []) for each in (1, number)
+        }
+        return _Part(runs, failure=(number, 10 * number, choices))
+
+    late, early = part(5, {}), part(2, {0: 1})
     for parts in ([late, early], [early, late]):
         found = _merged(parts)
         assert (found.failure, found.draw) == ((2, 20, {0: 1}), 20)

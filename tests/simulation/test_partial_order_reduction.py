@@ -419,7 +419,7 @@ def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> Non
         sim.actor(a).other, sim.actor(b).other = b, a
         sim.run_all([free_tell(a, Add(1)), free_tell(b, Add(1)).named("second")])
 
-    assert explore(scenario, 50, strategy="dpor", max_steps=300).failure is None
+    assert explore(scenario, 50, strategy="dpor", max_delay=math.inf, max_steps=300).failure is None
 
 
 def test_timers_in_a_row_that_end_are_exhausted() -> None:

@@ -277,7 +277,7 @@ def test_dpor_misses_nothing_where_timeouts_race(
             left = [getattr(actor, "value", None) for actor in actors]
             came.add(repr((ended, left)))
 
-        assert explore(scenario, 2000, strategy=strategy).exhausted
+        assert explore(scenario, 2000, strategy=strategy, max_delay=MAX_DELAY).exhausted
     assert found["dpor"] == found["exhaustive"]
 
 

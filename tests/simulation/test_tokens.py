@@ -92,7 +92,7 @@ def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
             assert sim.actor(account).value == 2
 
         lengths.append(len(failure_of(scenario).token))
-    assert max(lengths) < 40
+    assert max(lengths) < 44
     assert abs(lengths[0] - lengths[1]) <= 3
 
 

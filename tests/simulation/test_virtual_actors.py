@@ -236,7 +236,7 @@ async def workload(
 
 
 def passes(scenario: Callable[[Simulation], Any], schedules: int = 60) -> None:
-    verdict = explore(scenario, schedules=schedules, strategy="random")
+    verdict = explore(scenario, schedules=schedules, strategy="random", max_delay=10)
     assert verdict.ok, str(verdict)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 from dataclasses import dataclass
@@ -79,4 +80,5 @@ def never_ends(_sim: Simulation) -> None:
 
 
 def ends_its_process(_sim: Simulation) -> None:
-    os.kill(os.getpid(), signal.SIGKILL)
+    # As a crash in an extension would: a simulation refuses `os.kill`.
+    ctypes.CDLL(None).kill(os.getpid(), signal.SIGKILL)

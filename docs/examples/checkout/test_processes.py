@@ -36,7 +36,8 @@ def crashes(sim: Simulation) -> None:
 
 
 def test_crashes_lose_no_order_and_repeat_none() -> None:
-    verdict = explore(crashes, schedules=300, faults=Faults(budget=2, restart=True, drop=True))
+    faults = Faults(budget=2, restart=True, drop=True)
+    verdict = explore(crashes, schedules=300, faults=faults, max_delay=100)
     assert verdict, str(verdict)
 
 

@@ -24,7 +24,7 @@ ORDERS = Path(__file__).with_name("orders.jsonl")
 
 
 def test_never_oversold() -> None:
-    verdict = explore(never_oversold, schedules=300)
+    verdict = explore(never_oversold, schedules=300, max_delay=100)
     assert verdict, str(verdict)
 
 

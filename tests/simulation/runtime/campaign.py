@@ -50,7 +50,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     *remote.SCENARIOS,
 )
 
-CONDITIONS = topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
+CONDITIONS = taking.CONDITIONS | topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
 
 MAX_DELAY = 100
 """Reaches the timeouts and leases of all scenarios."""

@@ -58,6 +58,7 @@ class Bank:
         self.handled: dict[int, Deal] = {}  # in this order
         self.asked = set[int]()
         self.failed = set[int]()  # those that need not come again: left out, or their askers know
+        self.overtaken = set[int]()  # asks that timed out before the broker had them
         self.heard = set[int]()  # by the sink
         self.workers: list[Worker] = []
 
@@ -75,9 +76,9 @@ class Bank:
         if self.tries[deal.number] > 1:
             self.play.seen["again"] += 1
             return
-        in_order = self.latest[deal.account] < deal.number
+        in_order = self.latest[deal.account] < deal.number or deal.number in self.overtaken
         self.play.ledger.demand(in_order, "each account's deals come in order", deal)
-        self.latest[deal.account] = deal.number
+        self.latest[deal.account] = max(self.latest[deal.account], deal.number)
 
     async def start(self) -> Worker:
         """Start another worker."""
@@ -349,6 +350,8 @@ async def agents_in_trouble(play: Play) -> None:
                     await client.books.cast(deal, key=account)
             except (ActorStopped, AskTimeout, Boom, MessageDropped, RuntimeError) as error:
                 play.seen[type(error).__name__] += 1
+                if isinstance(error, AskTimeout) and deal.number not in bank.asked:
+                    bank.overtaken.add(deal.number)
             if play.chance(0.3):
                 await asyncio.sleep(play.pause())
 

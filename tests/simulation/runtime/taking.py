@@ -325,3 +325,6 @@ def _races(play: Play) -> Do[None, Any]:
 
 
 SCENARIOS = (takers,)
+
+# Below the time limit of a cancelled handler, after which hooks do run beside it.
+CONDITIONS: dict[str, dict[str, Any]] = {"takers": {"max_delay": 5}}

@@ -151,7 +151,7 @@ async def _crashes_at_any_time(sim: Simulation) -> None:
 
 
 def test_a_crash_knows_whether_a_message_was_taken_up_again() -> None:
-    verdict = explore(_crashes_at_any_time, strategy="exhaustive")
+    verdict = explore(_crashes_at_any_time, strategy="exhaustive", max_delay=2)
     assert verdict.failure is None, verdict.failure
 
 
