@@ -54,17 +54,16 @@ class Result:
         """Whether the first schedule fails each time, with the fix or without it."""
         return all(search.error and search.schedules == 1 for search in (*self.before, self.after))
 
-    def cells(self) -> tuple[str, str]:
-        """Write the median of the schedules until a failure, and what the fixed release did."""
+    def cell(self) -> str:
+        """Write the median of the schedules until a failure."""
         if self.cannot_run:
-            return "cannot run", "-"
-        if self.after.error:
-            return "unclear", "fails"
+            return "cannot run"
         missed = sum(not search.error for search in self.before)
+        if missed == len(self.before):
+            return "not found"
         found = f"{median_high(search.schedules for search in self.before):,}"
-        if missed:
-            found = "not found" if missed == len(self.before) else f"{found}, {missed} missed"
-        return found, "passes"
+        found = f"> {found}" if 2 * missed >= len(self.before) else found
+        return f"{found} ({missed} missed)" if missed else found
 
 
 def install(release: Release, cache: Path) -> Path:
@@ -101,20 +100,24 @@ def search(
     return found
 
 
-def row(bug: Bug, results: Sequence[Result]) -> list[str]:
+def row(bug: Bug, tools: Sequence[str], results: Sequence[Result]) -> list[str]:
     repository, number = bug.report
-    found, fixed = zip(*(result.cells() for result in results), strict=True)
+    failing = [
+        tool
+        for tool, result in zip(tools, results, strict=True)
+        if result.after.error and not result.cannot_run
+    ]
     return [
         bug.before.name,
         f"[{bug.title}](https://github.com/{repository}/issues/{number})",
         ", ".join(bug.needs) or "-",
-        *found,
-        f"{bug.after.name}: {' / '.join(dict.fromkeys(fixed))}",
+        *(result.cell() for result in results),
+        f"{bug.after.name} {'fails with ' + ' and '.join(failing) if failing else 'passes'}",
     ]
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Print a table in Markdown; the status is 1 if the first tool has not found each bug."""
+    """Print a table in Markdown; the status is 1 if the first tool finds some bug in no search."""
     parser = argparse.ArgumentParser("python -m benchmarks.published_bugs", description=__doc__)
     names = [bug.name for bug in BUGS]
     parser.add_argument("--only", choices=names, action="append", help="may be given again")
@@ -135,8 +138,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     found = [sum(result.is_found for result in mine) for mine in zip(*results, strict=True)]
     total = ["**found**", "", "", *(f"**{number} of {len(bugs)}**" for number in found), ""]
     head = ["release", "bug", "needs", *tools, "fixed release"]
-    print(table(head, [*map(row, bugs, results), total]))
-    return int(found[0] < len(bugs))
+    rows = [row(bug, tools, each) for bug, each in zip(bugs, results, strict=True)]
+    print(table(head, [*rows, total]))
+    return int(any(first.cell() in {"not found", "cannot run"} for first, *_ in results))
 
 
 if __name__ == "__main__":

@@ -1296,7 +1296,7 @@ def test_in_every_order_no_message_is_lost_and_no_more_than_n_are_handled_at_onc
         )
         assert not sim.system.dead_letters
 
-    verdict = explore(scenario, schedules=200)
+    verdict = explore(scenario, schedules=200, max_delay=100)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 
@@ -1327,5 +1327,5 @@ def test_in_every_order_stops_restarts_and_self_asks_come_to_an_end() -> None:
         last = log.events.count("made")
         assert [log.events.count(f"stopped {n}") for n in range(1, last + 1)] == [1] * last
 
-    verdict = explore(scenario, schedules=300)
+    verdict = explore(scenario, schedules=300, max_delay=100)
     assert verdict.ok, verdict.failure and verdict.failure.explain()

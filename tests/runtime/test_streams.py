@@ -704,7 +704,7 @@ def test_the_crash_of_its_asker_stops_the_handler() -> None:
         return scenario
 
     for kind in ("coroutine", "program"):
-        verdict = explore(scenario_of(kind), schedules=20)
+        verdict = explore(scenario_of(kind), schedules=20, max_delay=100)
         assert verdict.ok, verdict
 
 

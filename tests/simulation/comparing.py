@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 PROBES = 3
 KINDS: dict[str, Any] = {"programs": generated, "tasks": tasks, "sharing": sharing}
+DELAYS = {"programs": MAX_DELAY, "tasks": 2, "sharing": 2}
+"""Each reaches the longest timeout of its kind."""
 
 
 @dataclass
@@ -81,14 +83,20 @@ class Comparison:
             self.too_large += 1
             return
         full = explore(
-            self._scenario(seed, expected), self.limit, strategy="exhaustive", max_delay=MAX_DELAY
+            self._scenario(seed, expected),
+            self.limit,
+            strategy="exhaustive",
+            max_delay=DELAYS[self.kind],
         )
         if full.ok and not full.exhausted:
             self.too_large += 1
             return
         # Of its runs some show nothing new, so a small program may take more of them.
         reduced = explore(
-            self._scenario(seed, found), 2 * self.limit, strategy="dpor", max_delay=MAX_DELAY
+            self._scenario(seed, found),
+            2 * self.limit,
+            strategy="dpor",
+            max_delay=DELAYS[self.kind],
         )
         if not full.ok:
             self.deadlocking += 1
@@ -115,7 +123,7 @@ class Comparison:
         """
         scenario = self._scenario(seed, set())
         probes = (
-            simulate(scenario, probe, max_delay=MAX_DELAY).recorded.widths
+            simulate(scenario, probe, max_delay=DELAYS[self.kind]).recorded.widths
             for probe in range(PROBES)
         )
         return sum(math.prod(widths) for widths in probes) / PROBES

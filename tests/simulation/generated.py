@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 MAX_DELAY = 100
-"""Reaches every timeout of these programs, and of those in the other `generated` modules."""
+"""Reaches every timeout of these programs."""
 
 
 @dataclass(frozen=True)

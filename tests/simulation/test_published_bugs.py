@@ -15,20 +15,21 @@ PASSES = Search(1000, "")
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "cells", "is_found"),
+    ("before", "after", "cell", "is_found"),
     [
-        ([Search(n, "bug") for n in (9, 1, 4)], PASSES, ("4", "passes"), True),
-        ([Search(9, "bug"), Search(4, "bug"), PASSES], PASSES, ("9, 1 missed", "passes"), False),
-        ([PASSES], PASSES, ("not found", "passes"), False),
-        ([Search(9, "bug")], Search(4, "another"), ("unclear", "fails"), False),
-        ([Search(1, "socket")], Search(1, "socket"), ("cannot run", "-"), False),
+        ([Search(n, "bug") for n in (9, 1, 4)], PASSES, "4", True),
+        ([Search(9, "bug"), Search(4, "bug"), PASSES], PASSES, "9 (1 missed)", False),
+        ([Search(9, "bug"), PASSES, PASSES], PASSES, "> 1,000 (2 missed)", False),
+        ([PASSES], PASSES, "not found", False),
+        ([Search(9, "bug")], Search(4, "another"), "9", False),
+        ([Search(1, "socket")], Search(1, "socket"), "cannot run", False),
     ],
 )
 def test_what_a_tool_did_is_told(
-    before: list[Search], after: Search, cells: tuple[str, str], is_found: bool
+    before: list[Search], after: Search, cell: str, is_found: bool
 ) -> None:
     result = Result(before, after)
-    assert (result.cells(), result.is_found) == (cells, is_found)
+    assert (result.cell(), result.is_found) == (cell, is_found)
 
 
 def test_the_bug_of_wait_for_is_found_in_the_python_that_has_it() -> None:

@@ -162,7 +162,9 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 @pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 20), ("sharing", 40)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
-    comparison = Comparison(limit=50 if kind == "programs" else 100, clients=2, kind=kind)
+    comparison = Comparison(
+        limit={"programs": 50, "tasks": 200, "sharing": 100}[kind], clients=2, kind=kind
+    )
     seed = 0
     while comparison.programs < scaled(programs):
         comparison.compare(seed)

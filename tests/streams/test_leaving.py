@@ -135,7 +135,7 @@ async def wild(sim: Simulation) -> None:
 
 @pytest.mark.slow
 def test_no_order_of_events_loses_an_item_or_leaves_a_source_open() -> None:
-    verdict = explore(wild, schedules=300)
+    verdict = explore(wild, schedules=300, max_delay=100)
     assert verdict.ok, verdict
 
 

@@ -319,7 +319,7 @@ def test_two_processes_count_each_event_once_in_any_order() -> None:
             await asyncio.sleep(100)
             assert dict(sums) == {"a": 1111, "b": 1111}
 
-    verdict = explore(scenario, schedules=100)
+    verdict = explore(scenario, schedules=100, max_delay=100)
     assert verdict.ok, verdict
 
 

@@ -63,7 +63,7 @@ def test_the_first_failure_of_a_batch_leaves_nothing_running() -> None:
             await process_batch(agent, numbers(0, 4, 1))
         assert agent.now == 0
 
-    verdict = explore(body, 200)
+    verdict = explore(body, 200, max_delay=100)
     assert verdict.ok, str(verdict)
 
 

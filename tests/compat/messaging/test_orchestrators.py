@@ -176,7 +176,7 @@ def test_every_send_beside_a_shutdown_has_a_response(kind: type[AsyncOrchestrato
         assert sorted(ended) == [item for item, code in zip("abcd", codes, strict=True) if not code]
         assert worker.log.count("shut down") == 1
 
-    verdict = explore(body, 150)
+    verdict = explore(body, 150, max_delay=30)  # reaches the deadline, but not also the grace
     assert verdict.ok, str(verdict)
 
 
@@ -189,7 +189,7 @@ def test_a_timeout_beside_the_reply_costs_no_worker() -> None:
         assert (await orchestrator.handle_message(wait())).data == "worker"
         await orchestrator.shutdown()
 
-    verdict = explore(body, 150)
+    verdict = explore(body, 150, max_delay=100)
     assert verdict.ok, str(verdict)
 
 
@@ -211,7 +211,7 @@ def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -
         over = {line[0] for line in worker.log if line.endswith(("ends", "is cancelled"))}
         assert begun == over
 
-    verdict = explore(body, 150)
+    verdict = explore(body, 150, max_delay=100)
     assert verdict.ok, str(verdict)
 
 
