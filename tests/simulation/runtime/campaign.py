@@ -120,7 +120,8 @@ def campaign(
         left = min(SCHEDULES_A_WORKLOAD, limit - report.schedules)
         if left <= 0:
             break
-        conditions = {"max_delay": MAX_DELAY} | CONDITIONS.get(scenario.__name__, {})
+        conditions: dict[str, Any] = {"max_delay": MAX_DELAY}
+        conditions |= CONDITIONS.get(scenario.__name__, {})
         run = with_workload(scenario, workload, report.seen)
         verdict = explore(run, left, seed=workload, **conditions)
         report.schedules += verdict.runs
