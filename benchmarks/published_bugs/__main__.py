@@ -45,6 +45,11 @@ class Result:
     after: Search
 
     @property
+    def has_failed(self) -> bool:
+        """Whether the tool can run the test, and some search failed."""
+        return any(search.error for search in self.before) and not self.cannot_run
+
+    @property
     def is_found(self) -> bool:
         """Whether each search failed, and the fix ends that."""
         return all(search.error for search in self.before) and not self.after.error
@@ -135,12 +140,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return Result(before, *search(tool, bug, bug.after, 1, options))
 
     results = [[measure(tool, bug) for tool in tools] for bug in bugs]
-    found = [sum(result.is_found for result in mine) for mine in zip(*results, strict=True)]
-    total = ["**found**", "", "", *(f"**{number} of {len(bugs)}**" for number in found), ""]
-    head = ["release", "bug", "needs", *tools, "fixed release"]
     rows = [row(bug, tools, each) for bug, each in zip(bugs, results, strict=True)]
-    print(table(head, [*rows, total]))
-    return int(any(first.cell() in {"not found", "cannot run"} for first, *_ in results))
+    by_tool: list[Sequence[Result]] = list(zip(*results, strict=True))
+    once = [sum(result.has_failed for result in mine) for mine in by_tool]
+    always = [sum(result.is_found for result in mine) for mine in by_tool]
+    for name, numbers in (("in some search", once), ("in all, and the fix passes", always)):
+        rows.append(["**found**", name, "", *(f"**{n} of {len(bugs)}**" for n in numbers), ""])
+    print(table(["release", "bug", "needs", *tools, "fixed release"], rows))
+    return int(once[0] < len(bugs))
 
 
 if __name__ == "__main__":

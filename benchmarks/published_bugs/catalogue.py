@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
 from benchmarks.published_bugs import scenarios
@@ -38,7 +38,7 @@ class Bug:
     Attributes:
         report: The repository on GitHub and the number of the issue or pull request.
         needs: What the test uses besides tasks and sleeps.
-        reorder: The option of detangle; off where the fixed release fails with it.
+        for_detangle: Options with which detangle does better than with those for all bugs.
     """
 
     test: Callable[[Any, Cancel], Coroutine[Any, Any, None]]
@@ -47,7 +47,7 @@ class Bug:
     before: Release
     after: Release
     needs: tuple[Literal["network", "thread", "cancellation"], ...] = ()
-    reorder: bool = True
+    for_detangle: dict[str, object] = field(default_factory=dict[str, object])
 
     @property
     def name(self) -> str:
@@ -101,7 +101,7 @@ BUGS: Final = (
         Release("httpcore==1.0.9 anyio==4.16.0", "httpcore"),
         Release("httpcore2==2.18.2 anyio==4.16.0", "httpcore2"),  # only this fork has the fix
         ("network", "cancellation"),
-        reorder=False,
+        {"reorder": False},  # otherwise the fixed release fails too
     ),
     Bug(
         scenarios.joined_queue,
@@ -142,5 +142,6 @@ BUGS: Final = (
         Release("websockets==14.0", "websockets.asyncio.server"),
         Release("websockets==14.1", "websockets.asyncio.server"),
         ("network",),
+        {"timer_jitter": 0.03},
     ),
 )

@@ -131,8 +131,8 @@ async def cleared_cache(async_lru: Any, _: Cancel) -> None:
         await asyncio.sleep(1.5 * WORK)
         cached.cache_clear()
 
-    one, two, _cleared = await asyncio.gather(cached(1), cached(2), clear())
-    assert (one, two) == (1, 2)
+    jobs: list[Awaitable[object]] = [cached(1), cached(2), clear()]
+    assert await asyncio.gather(*jobs) == [1, 2, None]
 
 
 async def wait_for(library: Any, cancel: Cancel) -> None:

@@ -49,8 +49,8 @@ def with_detangle(bug: Bug, library: Any, seed: int, limit: int) -> tuple[int, s
         "database": False,
         "timer_jitter": WORK,
         "patch_time": True,
-        "reorder": bug.reorder,
         "max_steps": 10_000,  # effactor's default
+        **bug.for_detangle,
     }
     try:
         return detangle.explore(scenario, runs=limit, seed=seed, **options).runs, ""
