@@ -235,3 +235,14 @@ def test_to_send_a_signal_is_an_escape() -> None:
 
     assert isinstance(simulate(kills).error, EscapedEffect)
     assert isinstance(simulate(raises_one).error, EscapedEffect)
+
+
+def test_a_wait_for_a_rest_of_time_that_is_lost_in_rounding_ends() -> None:
+    async def scenario() -> None:
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + 0.1 + 0.2  # a little more than 0.3, as a rate limiter computes it
+        while loop.time() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(deadline - loop.time())
+
+    verdict = explore(scenario, schedules=3)
+    assert verdict.ok, verdict

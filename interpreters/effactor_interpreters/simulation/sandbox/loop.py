@@ -77,6 +77,7 @@ _LOG = logging.getLogger("asyncio")
 
 _CALLBACKS_PER_STEP: Final = 100_000
 _AWAITS_IN_FINALLY: Final = 100
+_TIMERS_PER_NANOSECOND: Final = 20
 
 _OF_ASYNCIO: Final = tuple(
     module.__file__ for module in (asyncio.tasks, asyncio.taskgroups, asyncio.futures)
@@ -272,6 +273,7 @@ class SimulatedLoop(NetworkLoop):
     _executor_shutdown_called = False
     _signals: frozenset[int] = frozenset()
     _runner: Any = None
+    _due_at_once = 0
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
@@ -508,6 +510,11 @@ class SimulatedLoop(NetworkLoop):
         return self._set(TimerCallback(when, callback, args, self, context))
 
     def _set(self, handle: TimerCallback, what: str = TIMEOUT) -> TimerCallback:
+        # Code that waits for a rest of time that was lost in rounding needs a clock that moves.
+        is_due = handle.when() * SECOND < self._world.nanoseconds + 1
+        self._due_at_once += is_due
+        if is_due and self._due_at_once % _TIMERS_PER_NANOSECOND == 0:
+            self._world.skip(1 / SECOND)
         if handle.when() < math.inf:  # else it waits to be cancelled
             fire = partial(self._schedule, handle, ()) if self._exact else handle.run
             handle.timer = self._world.call_at(handle.when(), fire, what)
