@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
+from effactor_interpreters.simulation.sandbox.sets import StandIn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -94,49 +95,16 @@ def _broken_down(real: Any, world: SimulatedWorld, seconds: float | None = None)
     return real(world.clocks.wall_seconds() if seconds is None else seconds)
 
 
-def _real(cls: type) -> type[Any] | None:
-    """Return the class that *cls* stands for; None for a user's subclass."""
-    return cls.__base__ if cls is VirtualDatetime or cls is VirtualDate else None
-
-
-class _Recognising(type):
-    """Lets a class stand for the real one in every comparison but `is`."""
-
-    @override
-    def __instancecheck__(cls, instance: object) -> bool:
-        real = _real(cls)
-        return isinstance(instance, real) if real else super().__instancecheck__(instance)
-
-    @override
-    def __subclasscheck__(cls, subclass: type) -> bool:
-        real = _real(cls)
-        return issubclass(subclass, real) if real else super().__subclasscheck__(subclass)
-
-    @override
-    def __eq__(cls, other: object) -> bool:
-        return other is cls or other is (_real(cls) or cls)
-
-    @override
-    def __hash__(cls) -> int:
-        real = _real(cls)
-        return hash(real) if real else super().__hash__()
-
-    @override
-    def __repr__(cls) -> str:
-        real = _real(cls)
-        return repr(real) if real else super().__repr__()
-
-
-class VirtualDate(_REAL_DATE, metaclass=_Recognising):
+class VirtualDate(_REAL_DATE, metaclass=StandIn):
     """What the name `date` stands for in the user's modules, during a campaign."""
 
     @override
     def __new__(cls, *args: Any, **kwargs: Any) -> Any:
         """Make a real one; the inherited `today` still reads `time.time` for a subclass."""
-        return _REAL_DATE.__new__(_real(cls) or cls, *args, **kwargs)
+        return _REAL_DATE.__new__(_REAL_DATE if cls is VirtualDate else cls, *args, **kwargs)
 
 
-class VirtualDatetime(_REAL, metaclass=_Recognising):
+class VirtualDatetime(_REAL, metaclass=StandIn):
     """What the name `datetime` stands for in the user's modules, during a campaign."""
 
     @override

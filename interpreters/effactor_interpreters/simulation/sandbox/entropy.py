@@ -45,6 +45,9 @@ def install(patches: Patches) -> None:
     patches.put_inside(random, "seed", partial(_seed_module, random.seed))
     patches.put_inside(uuid, "uuid1", _uuid1)
     patches.put_inside(asyncio, "as_completed", partial(_as_completed, asyncio.as_completed))
+    # Where hashes collide, the order of a set is that of insertion: here, of a set of all runs.
+    every = asyncio.all_tasks
+    patches.put_inside(asyncio, "all_tasks", lambda _, loop=None: {*sorted(every(loop), key=hash)})
 
 
 def _as_completed(real: Any, _: SimulatedWorld, fs: Any, *, timeout: float | None = None) -> Any:

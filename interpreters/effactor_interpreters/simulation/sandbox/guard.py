@@ -41,7 +41,7 @@ from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.wake_ups import frames_of
-from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy
+from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy, sets
 from effactor_interpreters.simulation.sandbox.patches import (
     Patches,
     current_world,
@@ -182,6 +182,7 @@ class Inside:
         self._around = None if latest_world() is None else random.getstate()
         self._owner = enter(world)
         entropy.forget()
+        sets.added.clear()
         entropy.seed_module(world.seed)
         # Another loop may run already: then a task of it simulates.
         self._loop = outer = asyncio._get_running_loop()  # noqa: SLF001
@@ -310,6 +311,7 @@ def _install(patches: Patches) -> None:
     bound = sys.modules["asyncio.mixins"]._LoopBoundMixin  # noqa: SLF001
     patches.put(bound, "_get_loop", _unbound(bound._get_loop))  # noqa: SLF001
     entropy.install(patches)
+    patches.put(sys.modules["_weakrefset"], "set", sets.StableSet)
     blocking.install(patches)
     network.install(patches)
 

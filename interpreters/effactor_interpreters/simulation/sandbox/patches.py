@@ -16,6 +16,8 @@ from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
+from effactor_interpreters.simulation.sandbox import sets
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
 
@@ -87,7 +89,7 @@ class Patches:
             value = staticmethod(value)  # as the real one, it is no method if a class keeps it
         self._saved.append((owner, name, real, name in vars(owner)))
         setattr(owner, name, value)
-        if isinstance(owner, ModuleType):
+        if isinstance(owner, ModuleType) and real is not None:
             self._functions[id(real)] = (real, value)
 
     def put_inside(self, owner: Any, name: str, simulated: Callable[..., Any]) -> None:
@@ -116,7 +118,9 @@ class Patches:
                 found = self._functions.get(id(real))
                 if found is None and own:
                     found = self._classes.get(id(real))
-                if found is not None:
+                if name == "set" and name not in space:
+                    self.put(module, name, sets.StableSet)
+                elif found is not None:
                     self._saved.append((module, name, real, True))
                     setattr(module, name, found[1])
 
@@ -175,6 +179,7 @@ class _Holders:
         theirs = name == "__main__" if file is None else not is_machinery(str(file))
         if theirs:
             names = tuple(n for n, v in space.items() if id(v) in known)
+            names += ("set",) if sets.is_wanted_in(space) else ()
             self._found[name] = ref(module), len(space), names
         else:
             self._found.pop(name, None)
