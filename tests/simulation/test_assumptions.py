@@ -7,7 +7,7 @@ import math
 import random
 import selectors
 from contextlib import suppress
-from functools import partial
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -287,6 +287,19 @@ def test_a_sleep_of_the_test_function_overtakes_nothing_and_is_on_time(
         await long
 
     assert explore(scenario, order=order, max_delay=math.inf).exhausted
+
+
+def test_a_decorator_does_not_turn_a_sleep_of_the_test_function_into_work() -> None:
+    async def scenario() -> None:
+        task = asyncio.create_task(slow(0.01))
+        await asyncio.sleep(0.05)
+        assert task.done()
+
+    @wraps(scenario)
+    async def decorated() -> None:
+        await scenario()
+
+    assert explore(decorated).ok
 
 
 def test_a_late_sleep_ends_although_a_heartbeat_goes_on_for_ever() -> None:

@@ -496,8 +496,10 @@ class SimulatedLoop(NetworkLoop):
         while frame.f_code.co_name == "sleep" and frame.f_back is not None:
             frame = frame.f_back
         task = current_tasks.get(self)
-        outermost = getattr(task and task.get_coro(), "cr_frame", None)
-        return frame is outermost or frame.f_code.co_name.startswith("test")
+        test, name = task and task.get_coro(), frame.f_code.co_name
+        # The coroutine of a decorator has the name of the function that it wraps.
+        is_outermost = frame is getattr(test, "cr_frame", None)
+        return is_outermost or name == getattr(test, "__name__", "") or name.startswith("test")
 
     @override
     def call_at(
