@@ -319,6 +319,19 @@ def test_a_counted_loop_is_work_with_all_its_orders() -> None:
     assert not explore(stale_cache(0, 6), 1000).ok
 
 
+def test_each_turn_of_a_counted_loop_in_the_task_of_the_test_lets_others_run() -> None:
+    async def turns(count: int) -> None:
+        for _ in range(count):
+            await asyncio.sleep(0)
+
+    async def scenario() -> None:
+        task = asyncio.create_task(turns(6))
+        await turns(8)
+        assert task.done()
+
+    assert explore(scenario, 200).ok
+
+
 def test_all_schedules_are_not_claimed_where_a_rule_of_thumb_left_some_out() -> None:
     async def test() -> None:
         task = asyncio.create_task(slow(0.01))

@@ -15,8 +15,8 @@ back to the same place with the same variables, although nothing else has happen
 in one turn of a live loop after the other, until all that was under way has happened. That is a
 rule of thumb, so the verdict then does not claim all schedules. A loop that counts is work, with
 all its orders, for its first 100 turns; in the test's own task it is there to let others run, and
-waits at once. Its turns take time, so that it can count until a timer fires, but does not reach a
-distant timeout.
+from its third turn on it overtakes nothing. Its turns take time, so that it can count until a timer
+fires, but does not reach a distant timeout.
 """
 
 from __future__ import annotations
@@ -173,7 +173,7 @@ class WakeUps:
                 spins = same or (event.source == SCENARIO and _is_same(last[0], place, _is_like))
                 if turns > _BEFORE_TIMERS or (spins and not self._exact):
                     self.moves -= 1  # its own step has changed nothing
-                    if last[1] == self.moves:
+                    if last[1] == self.moves or (spins and not same and turns > 1):
                         queue, self._since = self.waiting, event.order[1]
                         self._counts |= not same
             self._places[event.source] = place, self.moves, turns
