@@ -386,3 +386,24 @@ def test_a_long_counted_loop_reaches_no_timeout_and_an_endless_one_is_a_livelock
 def test_wrong_assumptions_are_refused(options: dict[str, Any], said: str) -> None:
     with pytest.raises((TypeError, ValueError), match=said):
         explore(first_in_first_out, **options)
+
+
+def test_anyio_cancels_nested_scopes_in_an_order_that_no_address_decides() -> None:
+    async def scenario() -> None:
+        ended: list[int] = []
+
+        async def work(number: int) -> None:
+            with anyio.CancelScope():
+                try:
+                    await anyio.sleep_forever()
+                finally:
+                    ended.append(number)
+
+        async with anyio.create_task_group() as group:
+            for number in range(12):
+                group.start_soon(work, number)
+            await anyio.sleep(1)
+            group.cancel_scope.cancel()
+        assert ended == list(range(12))
+
+    assert explore(scenario, 5, order="asyncio", max_delay=0).ok

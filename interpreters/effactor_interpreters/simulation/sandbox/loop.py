@@ -44,6 +44,7 @@ from asyncio import Future, Task
 from collections import deque
 from contextlib import suppress
 from functools import partial
+from importlib import import_module
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple
 from weakref import ref
@@ -221,8 +222,32 @@ def _end(task: Any) -> None:
             return
 
 
+class _OrderedSet(dict[Any, None]):
+    """As much of a set as anyio uses for the scopes within a cancel scope."""
+
+    add, remove = dict[Any, None].setdefault, dict[Any, None].pop
+
+    def discard(self, item: Any) -> None:
+        self.pop(item, None)
+
+
+def _order_cancel_scopes(patches: Patches) -> None:
+    """Let anyio cancel nested scopes in the order of their entry, not in that of addresses."""
+
+    def init(_world: SimulatedWorld, scope: Any, /, *args: Any, **kwargs: Any) -> None:
+        real(scope, *args, **kwargs)
+        scope._child_scopes = _OrderedSet()  # noqa: SLF001
+
+    kind = import_module("anyio._backends._asyncio").CancelScope
+    real = kind.__init__
+    patches.put_inside(kind, "__init__", init)
+
+
 def stand_in(patches: Patches) -> None:
     """Let all tasks and futures hash by a number, also those of constructors and of subclasses."""
+    if "anyio" in sys.modules:
+        with suppress(ImportError, AttributeError):  # another release may keep its scopes elsewhere
+            _order_cancel_scopes(patches)
     kinds: list[Any] = [*Future.__subclasses__(), *Task.__subclasses__()]
     for kind in kinds:
         if kind is not Task and kind.__hash__ is object.__hash__:
