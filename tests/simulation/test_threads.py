@@ -77,6 +77,15 @@ def test_the_start_and_the_end_of_a_call_are_choices(call: InThread) -> None:
     assert seen == {"aAbB", "abAB", "abBA", "bBaA", "baBA", "baAB"}
 
 
+def test_a_name_lookup_is_not_shown_as_a_thread() -> None:
+    async def scenario() -> None:
+        await asyncio.open_connection("example.org", 80)
+
+    report = str(explore(scenario))
+    assert "the name lookup of the test ended" in report
+    assert "the thread" not in report
+
+
 def test_a_race_over_a_thread_is_shown_and_replayed() -> None:
     async def scenario() -> None:
         log: list[str] = []

@@ -22,6 +22,7 @@ Rejected:
 
 from __future__ import annotations
 
+import socket
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
@@ -90,7 +91,7 @@ class Threads:
             self.check_wait("time.sleep in a loop")
         self._world.skip(seconds)
 
-    def submit(self, pool: Any, function: Callable[[], Any]) -> Future[Any]:
+    def submit(self, pool: Any, function: partial[Any]) -> Future[Any]:
         """Do what `ThreadPoolExecutor.submit` does."""
         future = Future[Any]()
 
@@ -106,7 +107,9 @@ class Threads:
 
         self._futures[future] = pool
         is_default = pool._thread_name_prefix == "asyncio"
-        self.begin(pool, _DEFAULT_WORKERS if is_default else pool._max_workers, job)
+        is_lookup = function.func in (socket.getaddrinfo, socket.getnameinfo)  # the loop's own call
+        what = "name lookup" if is_lookup else "thread"
+        self.begin(pool, _DEFAULT_WORKERS if is_default else pool._max_workers, job, what)
         return future
 
     def shut_down(self, pool: Any, *, wait: bool, cancel: bool) -> None:
@@ -124,7 +127,7 @@ class Threads:
         if self.outbox is not None:
             self.outbox.append((self._world.nanoseconds, action))
 
-    def begin(self, pool: Any, size: int, job: Callable[[], object]) -> None:
+    def begin(self, pool: Any, size: int, job: Callable[[], object], what: str = "thread") -> None:
         """Let a job run when fewer than *size* others of its pool are under way."""
         world, calls = self._world, self.calls.setdefault(pool, {})
         who, steps = world.sender(), self._steps(pool, job)
@@ -133,7 +136,7 @@ class Threads:
         def go_on() -> None:
             step = next(steps, None)
             if isinstance(step, str):
-                words = f"the thread of {short(who)} {step}"
+                words = f"the {what} of {short(who)} {step}"
                 world.expect(who, owner, {words: go_on}, prompt=False)
             elif step is not None:
                 world.call_later(step, go_on, f"sleep of {step:g} s")
