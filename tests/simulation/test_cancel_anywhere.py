@@ -76,6 +76,10 @@ def test_a_cancellation_after_the_result_is_shrunk_shown_and_replayed(options: A
     assert isinstance(replay(drops_a_result, failure.token).error, AssertionError)
 
 
+def test_the_run_that_passes_is_the_one_without_the_cancellation() -> None:
+    assert "passes:  if receive#1 is not cancelled at test_" in str(explore(drops_a_result))
+
+
 def test_two_calls_can_cancel_the_cleanup_too() -> None:
     def cleans_up(calls: int) -> bool:
         async def scenario() -> None:

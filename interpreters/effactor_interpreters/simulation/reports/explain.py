@@ -64,6 +64,8 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one."""
+    if other.kind == "io" and " was cancelled " in str(other.subject):  # by `cancel_anywhere`
+        return str(other.subject).replace(" was ", " is not ", 1)
     if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
         this, that = map(str if record.kind == "io" else brief, (record.subject, other.subject))
         return f"{_happening(record)}, not {'the other one' if this == that else that}"
