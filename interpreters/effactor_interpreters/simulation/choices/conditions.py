@@ -155,7 +155,7 @@ def conditions_of(
     Args:
         faults: What may go wrong, or None.
     """
-    number(where, "jitter", jitter, kind="part of a sleep's time, such as 0.1", most=_MOST_JITTER)
+    number(where, "jitter", jitter, kind="part of a sleep's time", most=_MOST_JITTER)
     check_choice(where, "order", order, TASK_ORDERS)
     if max_delay != math.inf:
         number(where, "max_delay", max_delay, others=", or math.inf")
