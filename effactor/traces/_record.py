@@ -125,7 +125,7 @@ def sentence(record: TraceRecord) -> str:
         case "start":
             return f"start {target}"
         case "wake":
-            return "continues"
+            return str(subject or "continues")
         case "io":
             return str(subject)
         case "started":

@@ -77,8 +77,35 @@ async def two_timers() -> None:
 
 
 def test_tasks_with_one_name_for_people_are_told_apart() -> None:
-    said = "the test (put#2) began before the test (put#1) began"
-    assert said in str(explore(two_tasks_of_a_library))
+    async def scenario() -> None:
+        queue = asyncio.Queue[int]()
+        await asyncio.gather(*map(asyncio.shield, (queue.put(1), queue.put(2))))
+        assert queue.get_nowait() == 1
+
+    assert "the test (put#2) began before the test (put#1) began" in str(explore(scenario))
+
+
+def test_tasks_that_the_user_made_of_a_library_have_their_own_names_and_begin() -> None:
+    report = str(explore(two_tasks_of_a_library))
+    assert headings(report) == ["put#2"]
+    assert "* begins" in report
+    assert "passes:  if put#1 begins before put#2 begins" in report
+
+
+@pytest.mark.parametrize("width", [64, 100])
+def test_the_star_of_a_long_text_stands_in_its_column(width: int) -> None:
+    async def work() -> None:
+        await asyncio.sleep(0.05)
+
+    async def scenario() -> None:
+        await asyncio.gather(*(work() for _ in range(4)))
+        raise ValueError
+
+    failure = explore(scenario, 1, order="asyncio").failure
+    assert failure is not None
+    heading, *rows = failure.explain(width).split("\n\n")[2].splitlines()
+    stars = [row.index("*") for row in rows if "*" in row]
+    assert stars == [heading.index(f"work#{number}") + 3 for number in (1, 2, 3, 4)]
 
 
 def test_events_with_the_same_words_are_told_apart() -> None:

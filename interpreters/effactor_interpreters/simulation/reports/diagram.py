@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 from typing_extensions import override
 
 from effactor.errors import Deadlock
-from effactor.traces._record import TraceRecord, brief
+from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.timers import ending
@@ -315,7 +315,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     after = 0  # number of the next event, if none is left out
     for record in near:
         lines += _left_out(numbers[record.step] - after, "earlier" if after == 0 else "other")
-        event = (clock.get(record.step, "").ljust(margin) + _event(record, place, width))[:room]
+        event = clock.get(record.step, "").ljust(margin) + _event(record, place, width, free)[:free]
         remark = remarks.get(record.step, "")
         if remark and room != DRAWN and len(event) + 2 + len(remark) > room:
             lines += [event.rstrip(), f"{remark:>{room}}"]
@@ -381,14 +381,16 @@ def _row(width: int, texts: dict[int, str]) -> str:
     return "".join(row[:width])
 
 
-def _event(record: TraceRecord, place: dict[str, int], width: int) -> str:
+def _event(record: TraceRecord, place: dict[str, int], width: int, room: int) -> str:
     source, target = place[record.source], place[record.target]
     row = [" "] * width
     for column in place.values():
         row[column] = "|"
     if record.kind not in ARROWS or source == target:
-        text = note(record)
-        start = min(target, max(0, width - len(text)))
+        text, start = note(record), target
+        if room - target < len(text) <= target + 1:  # the star stays in its column
+            text, start = f"{text[2:]} *", target + 1 - len(text)
+        start = min(start, max(0, room - len(text)))
         row[start : start + len(text)] = text
         return "".join(row[: max(width, start + len(text))])
     low, high = min(source, target), max(source, target)
@@ -418,7 +420,7 @@ def note(record: TraceRecord) -> str:
     if record.kind == "crash":
         return "* crashes"
     if record.kind in {"begin", "wake"}:
-        return "* begins" if record.kind == "begin" else "* continues"
+        return "* begins" if record.kind == "begin" else f"* {sentence(record)}"
     if record.kind in {"fault", "io"}:
         return f"* {record.subject}"
     if record.kind == "failure":

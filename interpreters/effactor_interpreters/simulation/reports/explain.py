@@ -78,7 +78,7 @@ def _happening(record: TraceRecord) -> str:
         case "begin":
             return f"{target} begins"
         case "wake":
-            return f"{target} continues"
+            return f"{target} {sentence(record)}"
         case "timer":
             return ending(record.subject, source)
         case "ask" | "tell":

@@ -97,6 +97,9 @@ A_CALLBACK: Final = "a callback"
 _STEPS: Final = ("", "task_wakeup", "__step", "__wakeup")
 """Names of the methods by which a task goes on; in C, one of them has none."""
 
+_MAKING: Final = ("adopt", "init", "create_task", "ensure_future", "gather")
+"""Names of the functions between `_user_makes_task` and whoever asked for the task."""
+
 
 class Callback(asyncio.Handle):
     """A ready callback."""
@@ -210,6 +213,14 @@ def _number(future: Any) -> int:
 
 def _is_pending(task: Any) -> bool:
     return task._loop is not None and not task.done()  # noqa: SLF001 - None if `__init__` raised
+
+
+def _user_makes_task() -> bool:
+    """Tell whether it is the user's code that calls `create_task`, `gather` or the like."""
+    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    while frame.f_back and frame.f_code.co_name.strip("_") in _MAKING:
+        frame = frame.f_back
+    return is_users(frame.f_code.co_filename)
 
 
 def _end(task: Any) -> None:
@@ -408,10 +419,12 @@ class SimulatedLoop(NetworkLoop):
         path = path or f"/{self._name(coro, '' if maker == SCENARIO else maker)}"
         task.effactor_path, task.effactor_owner, task.effactor_maker = path, owner, maker
         self._tasks.append(ref(task))
-        if not is_users(getattr(getattr(coro, "cr_code", None), "co_filename", "")):
-            # A task that a library has made for itself: people see who called the library.
-            names = self._world.clients.names
-            names[path] = names.get(maker, maker)
+        file = getattr(getattr(coro, "cr_code", None), "co_filename", "")
+        if not is_users(file):
+            if file.startswith(OWN_FOLDERS) or not _user_makes_task():
+                # A task that a library has made for itself: people see who called the library.
+                names = self._world.clients.names
+                names[path] = names.get(maker, maker)
             if not is_own:
                 self._of_libraries[path] = ""
         return f"Task-{len(self._tasks)}"

@@ -769,7 +769,8 @@ class SimulatedWorld:
             )
         ):
             # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
-            self.records.append(("wake", event.source, event.source, None, at))
+            verb = "begins" if event.begins else None
+            self.records.append(("wake", event.source, event.source, verb, at))
         self.run_step(event.happen)
         self.origin = self.steps
         if self.injector is not None:
