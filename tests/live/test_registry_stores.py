@@ -12,7 +12,6 @@ import pytest
 
 from effactor import Actor, ActorSystem, RegistryStore, VirtualActorRegistry
 from effactor.actors import VirtualId
-from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, SQLiteRegistryStore, simulate
 from effactor_interpreters.runtime.virtual import sqlite
 
@@ -171,13 +170,13 @@ def test_a_file_that_cannot_be_opened_is_refused_at_once(tmp_path: Path) -> None
         SQLiteRegistryStore(text)
 
 
-def test_a_simulation_has_no_threads_for_it(tmp_path: Path) -> None:
+def test_a_simulation_runs_its_threads_as_steps(tmp_path: Path) -> None:
     store = SQLiteRegistryStore(tmp_path / "ids.db")
 
     async def scenario(sim: Simulation) -> Any:
         return await VirtualActorRegistry(sim.system, store).ask(Echo, "e", "x")
 
-    assert isinstance(simulate(scenario).error, EscapedEffect)
+    assert simulate(scenario).value == "x"
     store.close()
 
 

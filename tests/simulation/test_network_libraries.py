@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+from importlib import import_module
 from typing import Any
 
 import pytest
@@ -11,17 +12,13 @@ import pytest
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate
 
-aiohttp = pytest.importorskip("aiohttp")
-httpx = pytest.importorskip("httpx")
-redis = pytest.importorskip("redis.asyncio")
-uvicorn = pytest.importorskip("uvicorn")
-web = pytest.importorskip("aiohttp.web")
-websockets = pytest.importorskip("websockets")
-
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow  # the quick tests are collected without these libraries
 
 
 async def with_aiohttp() -> None:
+    aiohttp: Any = import_module("aiohttp")
+    web: Any = import_module("aiohttp.web")
+
     async def shout(request: Any) -> Any:
         return web.Response(text=(await request.text()).upper())
 
@@ -40,6 +37,9 @@ async def with_aiohttp() -> None:
 
 
 async def with_uvicorn_and_httpx() -> None:
+    httpx: Any = import_module("httpx")
+    uvicorn: Any = import_module("uvicorn")
+
     async def application(scope: Any, _receive: Any, send: Any) -> None:
         await send({"type": "http.response.start", "status": 200})
         await send({"type": "http.response.body", "body": b"%d" % scope["client"][1]})
@@ -56,6 +56,8 @@ async def with_uvicorn_and_httpx() -> None:
 
 
 async def with_websockets() -> None:
+    websockets: Any = import_module("websockets")
+
     async def echo(connection: Any) -> None:
         async for message in connection:
             await connection.send(message)
@@ -66,6 +68,8 @@ async def with_websockets() -> None:
 
 
 async def with_redis() -> None:
+    redis: Any = import_module("redis.asyncio")
+
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while line := await reader.readline():
             words = [await reader.readline() for _ in range(2 * int(line[1:]))][1::2]

@@ -455,12 +455,11 @@ async def test_sleeps(group):
     result.assert_outcomes(passed=1, deselected=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
 )
 def test_a_test_for_another_event_loop_runs_on_it(session: Session, backend: str) -> None:
-    if "trio" in backend:
-        pytest.importorskip("trio")
     body = f"""
 import asyncio
 
