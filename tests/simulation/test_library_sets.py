@@ -57,7 +57,7 @@ def test_all_else_is_as_with_a_real_set(library: Any) -> None:
         assert library.recognises(pool)
         assert library.annotation().__origin__ is set
         with pytest.raises(RuntimeError, match="changed size"):
-            list(map(pool.discard, pool))
+            _ = [pool.discard(number) for number in pool]
 
     simulate(scenario)
 

@@ -45,9 +45,12 @@ def install(patches: Patches) -> None:
     patches.put_inside(random, "seed", partial(_seed_module, random.seed))
     patches.put_inside(uuid, "uuid1", _uuid1)
     patches.put_inside(asyncio, "as_completed", partial(_as_completed, asyncio.as_completed))
-    # Where hashes collide, the order of a set is that of insertion: here, of a set of all runs.
-    every = asyncio.all_tasks
-    patches.put_inside(asyncio, "all_tasks", lambda _, loop=None: {*sorted(every(loop), key=hash)})
+    patches.put_inside(asyncio, "all_tasks", partial(_all_tasks, asyncio.all_tasks))
+
+
+def _all_tasks(real: Any, _: SimulatedWorld, loop: Any = None) -> set[Any]:
+    """Insert tasks by their numbers: where hashes collide, asyncio's order depends on past runs."""
+    return set(sorted(real(loop), key=hash))  # noqa: C414
 
 
 def _as_completed(real: Any, _: SimulatedWorld, fs: Any, *, timeout: float | None = None) -> Any:
