@@ -71,7 +71,7 @@ async def mixed(seed: int) -> list[str]:
                 case 3:
                     over = loop.create_future()
                     loop.call_later(
-                        draw.randrange(3), lambda f: f.done() or f.set_result(None), over
+                        draw.randrange(3), lambda f: None if f.done() else f.set_result(0), over
                     )
                     await over
                 case 4:

@@ -176,7 +176,9 @@ class Timers:
         on_time: list[VirtualTimer] = []
         for timer in timers:
             earlier = on_time if beats and not timer.is_pause else found
-            if any(each.is_before(timer, beats=beats, exact=self._exact) for each in earlier):
+            if earlier and any(
+                each.is_before(timer, beats=beats, exact=self._exact) for each in earlier
+            ):
                 break  # no later one may come before this one, either
             found.append(timer)
             if not timer.is_work:

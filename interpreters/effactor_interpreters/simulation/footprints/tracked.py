@@ -63,7 +63,7 @@ def _use(self: Any, name: str) -> Any:
     return object.__getattribute__(self, name)
 
 
-class _Future(SimulatedFuture):
+class _Future(SimulatedFuture[Any]):
     __init__ = _naming(SimulatedFuture.__init__)
     __getattribute__ = _use
 

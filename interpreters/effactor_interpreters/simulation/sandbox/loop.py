@@ -312,7 +312,7 @@ class SimulatedLoop(NetworkLoop):
     _due_at_once = 0
 
     def __init__(self, world: SimulatedWorld) -> None:
-        self._world = world
+        self._world: SimulatedWorld = world
         self._exact = world.conditions.order == "asyncio"
         self.ready: deque[Callback] = deque()
         self.future_type: type[asyncio.Future[Any]] = SimulatedFuture
@@ -324,6 +324,7 @@ class SimulatedLoop(NetworkLoop):
         self._closed = False
         self._numbers = 0
 
+    @override
     def __del__(self) -> None:
         """Do not warn, as asyncio does of a loop that was not closed: it holds no resource."""
 

@@ -20,8 +20,10 @@ from __future__ import annotations
 
 import sys
 from collections import deque
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
+from operator import attrgetter
 from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
@@ -225,7 +227,7 @@ class Options:
         if not due:
             return []
         start = now if busy else max(now, due[0].when)
-        jitter = min(timer.latest for timer in due) if len(due) > 1 else due[0].latest
+        jitter = min(map(attrgetter("latest"), due)) if len(due) > 1 else due[0].latest
         found: list[Firing] = []
         for timer in due:
             on_time = not busy and timer.when <= (

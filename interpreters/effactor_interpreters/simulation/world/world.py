@@ -186,8 +186,7 @@ class SimulatedWorld:
         self.system: Any = None
         self.names: Names = Names()
         self.systems: list[System] = []
-        # Abstract for mypy alone: what it does not define, it refuses.
-        self._loop = SimulatedLoop(self)  # type: ignore[abstract]
+        self._loop = SimulatedLoop(self)
         self.chance: Randomness = Randomness(seed, self.footprints)
         self.clocks: Clocks = Clocks(self)
         exact = conditions.order == "asyncio"
