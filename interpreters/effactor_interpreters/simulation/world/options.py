@@ -23,7 +23,6 @@ from collections import deque
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from operator import attrgetter
 from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
