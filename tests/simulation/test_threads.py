@@ -79,10 +79,11 @@ def test_the_start_and_the_end_of_a_call_are_choices(call: InThread) -> None:
 
 def test_a_name_lookup_is_not_shown_as_a_thread() -> None:
     async def scenario() -> None:
-        await asyncio.open_connection("example.org", 80)
+        async with await asyncio.start_server(print, "example.com", 80):
+            await asyncio.open_connection("example.org", 80)
 
     report = str(explore(scenario))
-    assert "the name lookup of the test ended" in report
+    assert report.count("the name lookup of the test ended") == 2
     assert "the thread" not in report
 
 

@@ -246,6 +246,9 @@ def with_clients(failure: Failure) -> Failure:
         sub = re.compile(rf"(?<!\w)(/?)({paths})(?![\w/])").sub
         return tuple(sub(in_full if _ALIKE.match(sub(name, t)) else name, t) for t in texts)
 
+    def reworded(r: TraceRecord) -> TraceRecord:
+        return replace(r, subject=named([str(r.subject)])[0]) if r.kind == "io" else r
+
     error = failure.error
     if isinstance(error, Deadlock):
         error = copy(error)
@@ -256,7 +259,7 @@ def with_clients(failure: Failure) -> Failure:
         deviations=named(failure.deviations),
         passing=named(failure.passing),
         conflict=named([failure.conflict])[0],
-        trace=Trace(renamed(failure.trace, names)),
+        trace=Trace(renamed(map(reworded, failure.trace), names)),
         dead_letters=renamed(failure.dead_letters, names),
         late=renamed(failure.late, names),
     )
@@ -387,10 +390,10 @@ def _event(record: TraceRecord, place: dict[str, int], width: int, room: int) ->
     for column in place.values():
         row[column] = "|"
     if record.kind not in ARROWS or source == target:
-        text, start = note(record), target
-        if room - target < len(text) <= target + 1:  # the star stays in its column
+        text = note(record)
+        start = min(target, max(0, room - len(text)))
+        if start < target and len(text) <= target + 1:  # the star stays in its column
             text, start = f"{text[2:]} *", target + 1 - len(text)
-        start = min(start, max(0, room - len(text)))
         row[start : start + len(text)] = text
         return "".join(row[: max(width, start + len(text))])
     low, high = min(source, target), max(source, target)

@@ -424,8 +424,7 @@ class SimulatedLoop(NetworkLoop):
         if not is_users(file):
             if file.startswith(OWN_FOLDERS) or not _user_makes_task():
                 # A task that a library has made for itself: people see who called the library.
-                names = self._world.clients.names
-                names[path] = names.get(maker, maker)
+                self._world.clients.names[path] = self._world.clients.names.get(maker, maker)
             if not is_own:
                 self._of_libraries[path] = ""
         return f"Task-{len(self._tasks)}"
@@ -537,8 +536,8 @@ class SimulatedLoop(NetworkLoop):
         task = current_tasks.get(self)
         test, name = task and task.get_coro(), frame.f_code.co_name
         # The coroutine of a decorator has the name of the function that it wraps.
-        is_outermost = frame is getattr(test, "cr_frame", None)
-        return is_outermost or name == getattr(test, "__name__", "") or name.startswith("test")
+        is_named = name == getattr(test, "__name__", "") or name.startswith("test")
+        return is_named or frame is getattr(test, "cr_frame", None)
 
     @override
     def call_at(

@@ -22,11 +22,11 @@ Rejected:
 
 from __future__ import annotations
 
-import socket
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from queue import SimpleQueue
+from socket import getaddrinfo, getnameinfo
 from threading import Event, Thread
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
@@ -107,8 +107,7 @@ class Threads:
 
         self._futures[future] = pool
         is_default = pool._thread_name_prefix == "asyncio"
-        is_lookup = function.func in (socket.getaddrinfo, socket.getnameinfo)  # the loop's own call
-        what = "name lookup" if is_lookup else "thread"
+        what = "name lookup" if function.func in (getaddrinfo, getnameinfo) else "thread"
         self.begin(pool, _DEFAULT_WORKERS if is_default else pool._max_workers, job, what)
         return future
 
