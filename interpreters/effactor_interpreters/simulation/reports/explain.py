@@ -25,6 +25,7 @@ from effactor_interpreters.simulation.reports.diagram import (
     DRAWN,
     SHOWN,
     fold,
+    note,
     renamed,
     sequence,
     with_clients,
@@ -75,10 +76,8 @@ def first(record: TraceRecord, other: TraceRecord) -> str:
 def _happening(record: TraceRecord) -> str:
     source, target, subject = short(record.source), short(record.target), brief(record.subject)
     match record.kind:
-        case "begin":
-            return f"{target} begins"
-        case "wake":
-            return f"{target} {sentence(record)}"
+        case "begin" | "wake":
+            return f"{target} {note(record).removeprefix('* ')}"
         case "timer":
             return ending(record.subject, source)
         case "ask" | "tell":
@@ -263,7 +262,7 @@ def _outcome(error: BaseException) -> str:
 
 
 def _notes(error: BaseException) -> list[str]:
-    return [line for note in getattr(error, "__notes__", ()) for line in note.splitlines()]
+    return [line for each in getattr(error, "__notes__", ()) for line in each.splitlines()]
 
 
 def _never(failure: Failure) -> str:

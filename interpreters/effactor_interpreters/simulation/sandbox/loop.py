@@ -242,23 +242,22 @@ class _OrderedSet(dict[Any, None]):
         self.pop(item, None)
 
 
-def _order_cancel_scopes(patches: Patches) -> None:
+def _order_cancel_scopes(patches: Patches, anyio: Any) -> None:
     """Let anyio cancel nested scopes in the order of their entry, not in that of addresses."""
 
     def init(_world: SimulatedWorld, scope: Any, /, *args: Any, **kwargs: Any) -> None:
         real(scope, *args, **kwargs)
         scope._child_scopes = _OrderedSet()  # noqa: SLF001
 
-    kind = import_module("anyio._backends._asyncio").CancelScope
+    kind = import_module("._backends._asyncio", anyio.__name__).CancelScope
     real = kind.__init__
     patches.put_inside(kind, "__init__", init)
 
 
 def stand_in(patches: Patches) -> None:
     """Let all tasks and futures hash by a number, also those of constructors and of subclasses."""
-    if "anyio" in sys.modules:
-        with suppress(ImportError, AttributeError):  # another release may keep its scopes elsewhere
-            _order_cancel_scopes(patches)
+    with suppress(KeyError, ImportError, AttributeError):  # not imported, or an unknown release
+        _order_cancel_scopes(patches, sys.modules["anyio"])
     kinds: list[Any] = [*Future.__subclasses__(), *Task.__subclasses__()]
     for kind in kinds:
         if kind is not Task and kind.__hash__ is object.__hash__:
