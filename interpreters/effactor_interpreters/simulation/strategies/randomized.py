@@ -148,6 +148,9 @@ MEASURED: Final = 10
 UNFAIR: Final = 20
 """How many times the shortest run a run may last before its choices become fair."""
 
+SPINNING: Final = 10
+"""After so many callbacks in a row, their chain comes last: anyio repeats one until a task ends."""
+
 
 class Chains:
     """Chooses by the priorities of causal chains.
@@ -171,7 +174,7 @@ class Chains:
         self.chains: int = 0
         drawing = random.Random(seed)  # schedules are no secrets
         self.uniform: Callable[[], float] = drawing.random
-        self._unfair_until = unfair
+        self._unfair_until, self._callbacks = unfair, 0
         places = drawing.sample(range(1, max(horizon, depth) + 1), depth - 1)
         self._changes: dict[int, int] = {place: n for n, place in enumerate(places, 1)}
         self._chain_of: dict[object, int] = {}
@@ -191,6 +194,9 @@ class Chains:
                 break
             # Below all that have not been lowered, and below earlier changes' lower numbers.
             self._priorities[self._chain(options[best])] = -float(change)
+        self._callbacks = self._callbacks + 1 if getattr(options[best], "is_callback", False) else 0
+        if self._callbacks > SPINNING:
+            self._priorities[self._chain(options[best])] = -float(self.depth + self._callbacks)
         self._happened.append(options[best].key)
         return best
 
