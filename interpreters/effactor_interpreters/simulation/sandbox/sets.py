@@ -32,32 +32,28 @@ class StandIn(type):
 
     @override
     def __instancecheck__(cls, instance: object) -> bool:
-        real = _real(cls)
-        return isinstance(instance, real) if real else super().__instancecheck__(instance)
+        return type.__instancecheck__(_real(cls), instance)
 
     @override
     def __subclasscheck__(cls, subclass: type) -> bool:
-        real = _real(cls)
-        return issubclass(subclass, real) if real else super().__subclasscheck__(subclass)
+        return type.__subclasscheck__(_real(cls), subclass)
 
     @override
     def __eq__(cls, other: object) -> bool:
-        return other is cls or other is (_real(cls) or cls)
+        return other is cls or other is _real(cls)
 
     @override
     def __hash__(cls) -> int:
-        real = _real(cls)
-        return hash(real) if real else super().__hash__()
+        return object.__hash__(_real(cls))
 
     @override
     def __repr__(cls) -> str:
-        real = _real(cls)
-        return repr(real) if real else super().__repr__()
+        return type.__repr__(_real(cls))
 
 
-def _real(cls: type) -> type[Any] | None:
-    """Return the class that *cls* stands for; None for a user's subclass."""
-    return None if any(isinstance(base, StandIn) for base in cls.__bases__) else cls.__base__
+def _real(cls: type) -> Any:
+    """Return the class that *cls* stands for; a user's subclass stands for itself."""
+    return cls if any(isinstance(base, StandIn) for base in cls.__bases__) else cls.__base__
 
 
 class StableSet(set[Any], metaclass=StandIn):
