@@ -118,7 +118,7 @@ class WakeUp(Event):
 def frames_of(suspended: Any) -> Iterator[FrameType]:
     """List the frames of a coroutine or generator that has yielded, the innermost last."""
     while suspended is not None:
-        frame_of, awaited_by = _FRAMES.get(type(suspended), _FRAMES[CoroutineType])
+        frame_of, awaited_by = _FRAMES.get(suspended.__class__, _FRAMES[CoroutineType])
         frame, inner = getattr(suspended, frame_of, None), getattr(suspended, awaited_by, None)
         if frame is not None:
             yield frame
@@ -191,7 +191,7 @@ class WakeUps:
             All of them, in the default order: who has let others go on comes after what was
             under way then.
         """
-        ready = self.ready = [event for event in self.ready if not event.callback._cancelled]  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        ready = self.ready = [event for event in self.ready if not event.callback._cancelled]  # noqa: SLF001
         if not ready or (len(ready) == 1 and not others):
             return [*others, *ready]
         able: list[WakeUp] = []
