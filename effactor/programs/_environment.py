@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from contextvars import ContextVar
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, final, get_args, overload
 
 from typing_extensions import ParamSpec, override
@@ -126,7 +127,8 @@ class Call(Operation[R_co]):
 def answer_keys(function: Any) -> list[Any]:
     """List what an answer for a function of `free_call` may be given for, the nearest first."""
     if not hasattr(function, "__self__"):
-        return [function]
+        inner = function.func if type(function) is partial else None
+        return [function, *(answer_keys(inner) if inner else [function.__class__.__call__])]
     owner, name = function.__self__, getattr(function, "__name__", "")
     classes = (owner if isinstance(owner, type) else owner.__class__).__mro__
     inherited = [getattr(cls, name) for cls in classes if hasattr(cls, name)]

@@ -57,3 +57,19 @@ def test_the_nearest_answer_is_used(method: Callable[[int], Any], expected: str)
 
     assert simulate(scenario).value == expected
     assert dry_run(free_call(method, 5), answers=ANSWERS).outcome == Succeeded(expected)
+
+
+def test_an_answer_for_a_method_applies_to_a_partial_and_to_a_callable_object() -> None:
+    class Bank:
+        def charge(self, cents: int) -> str:
+            return f"really charged {cents}"
+
+        def __call__(self) -> str:
+            return "really called"
+
+    def scenario(sim: Simulation) -> list[str]:
+        sim.answer(Bank.charge, "charged")
+        sim.answer(Bank.__call__, "called")
+        return sim.run_all([free_call(partial(Bank().charge, 5)), free_call(Bank())])
+
+    assert simulate(scenario).value == ["charged", "called"]
