@@ -1,6 +1,7 @@
 """An answer for a method of a class applies to every instance, in both interpreters."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
