@@ -76,11 +76,16 @@ def pytest_configure() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+@given(st.none())
+def _first_property(_: None) -> None:
+    pass
+
+
 def pytest_collection_finish() -> None:
     """Spare the garbage collector what stays until the end: thousands of tests, and all modules."""
     # Hypothesis's first test asks the collector who holds its generator, and warns if that is
     # frozen. It does so only with the settings that it has where the variable CI is set.
-    given(st.none())(lambda _: None)()
+    _first_property()
     _ = gc.collect()
     gc.freeze()
 

@@ -98,7 +98,7 @@ _aliases = [
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
-    *("AskingMany", "NewAsking", "NewStreaming", "Streaming"),
+    "Streaming",
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [

@@ -5,11 +5,10 @@ The runtime implements them. The names follow the context of the library everyth
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, Unpack, overload
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 
 from typing_extensions import TypeVar
 
-from effactor.actors._envelope import Asking
 from effactor.programs._typevars import In, M, Out, R, T
 
 if TYPE_CHECKING:
@@ -31,28 +30,6 @@ if TYPE_CHECKING:
     AnAgent: TypeAlias = Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]]
 
 
-class NewAsking(Asking, total=False):
-    """Keywords of an ask that may start a child."""
-
-    name: str | None
-
-
-class AskingMany(Asking, total=False):
-    """Keywords of several asks."""
-
-    concurrency: int | None
-
-
-class Streaming(Asking, total=False):
-    """Keywords of an ask for a stream."""
-
-    credits: int
-
-
-class NewStreaming(Streaming, NewAsking, total=False):
-    """Keywords of an ask for a stream that may start a child."""
-
-
 class Orchestration(Protocol):
     """Methods of `self.context` that ask one or several actors.
 
@@ -72,23 +49,48 @@ class Orchestration(Protocol):
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: Query[M, R, Any],
-        **how: Unpack[NewAsking],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[NewAsking]
+        self,
+        target: AnAgent[In, Out],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[NewAsking]
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
-        self, target: str, message: Message[R, Any], **how: Unpack[Asking]
+        self,
+        target: str,
+        message: Message[R, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self, target: str, message: object, **how: Unpack[Asking]
+        self,
+        target: str,
+        message: object,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, Any]: ...
     def ask(
         self,
@@ -121,19 +123,37 @@ class Orchestration(Protocol):
     def sequence(
         self,
         asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
-        **how: Unpack[AskingMany],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def sequence(
-        self, asks: Iterable[tuple[AnAgent[In, Out], Task[In]]], **how: Unpack[AskingMany]
+        self,
+        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
     @overload
     def sequence(
-        self, asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]], **how: Unpack[AskingMany]
+        self,
+        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[TaskResult[Any]]]: ...
     @overload
     def sequence(
-        self, asks: Iterable[tuple[Any, Any]], **how: Unpack[AskingMany]
+        self,
+        asks: Iterable[tuple[Any, Any]],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[Any]]: ...
     def sequence(
         self,
@@ -164,26 +184,50 @@ class Orchestration(Protocol):
         self,
         inputs: Iterable[Query[M, R, Any]],
         target: Callable[[], Actor[M]] | ActorRef[M],
-        **how: Unpack[AskingMany],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def traverse(
-        self, inputs: Iterable[Task[In] | In], target: AnAgent[In, Out], **how: Unpack[AskingMany]
+        self,
+        inputs: Iterable[Task[In] | In],
+        target: AnAgent[In, Out],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
     @overload
     def traverse(
         self,
         inputs: Iterable[M],
         target: Callable[[], Actor[M]] | ActorRef[M],
-        **how: Unpack[AskingMany],
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[Any]]: ...
     @overload
     def traverse(
-        self, inputs: Iterable[Message[R, Any]], target: str, **how: Unpack[AskingMany]
+        self,
+        inputs: Iterable[Message[R, Any]],
+        target: str,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def traverse(
-        self, inputs: Iterable[object], target: str, **how: Unpack[AskingMany]
+        self,
+        inputs: Iterable[object],
+        target: str,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, list[Any]]: ...
     def traverse(
         self,
@@ -218,19 +262,33 @@ class Orchestration(Protocol):
     def race(
         self,
         asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
-        **how: Unpack[Asking],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def race(
-        self, asks: Iterable[tuple[AnAgent[In, Out], Task[In]]], **how: Unpack[Asking]
+        self,
+        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def race(
-        self, asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]], **how: Unpack[Asking]
+        self,
+        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, TaskResult[Any]]: ...
     @overload
     def race(
-        self, asks: Iterable[tuple[Any, Any]], **how: Unpack[Asking]
+        self,
+        asks: Iterable[tuple[Any, Any]],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, Any]: ...
     def race(
         self, asks: Any, *, timeout: float | None = None, options: SendOptions | None = None
@@ -259,25 +317,36 @@ class Orchestration(Protocol):
         self,
         a: tuple[Callable[[], Actor[M]] | ActorRef[M], Query[M, R, Any]],
         b: tuple[Callable[[], Actor[M2]] | ActorRef[M2], Query[M2, R2, Any]],
-        **how: Unpack[Asking],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
     def zip(
         self,
         a: tuple[AnAgent[In, Out], Task[In]],
         b: tuple[AnAgent[In2, Out2], Task[In2]],
-        **how: Unpack[Asking],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, tuple[TaskResult[Out], TaskResult[Out2]]]: ...
     @overload
     def zip(
         self,
         a: tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],
         b: tuple[Callable[[], Actor[M2]] | ActorRef[M2] | str, Query[Any, R2, Any]],
-        **how: Unpack[Asking],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
     def zip(
-        self, a: tuple[Any, Any], b: tuple[Any, Any], **how: Unpack[Asking]
+        self,
+        a: tuple[Any, Any],
+        b: tuple[Any, Any],
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, tuple[Any, Any]]: ...
     def zip(
         self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
@@ -303,23 +372,53 @@ class Orchestration(Protocol):
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: Query[M, list[T], Any],
-        **how: Unpack[NewStreaming],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
     ) -> ReplyIterator[T]: ...
     @overload
     def stream(
-        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[NewStreaming]
+        self,
+        target: AnAgent[In, Out],
+        message: Task[In],
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
     ) -> ReplyIterator[StreamItem[Out]]: ...
     @overload
     def stream(
-        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[NewStreaming]
+        self,
+        target: Callable[[], Actor[M]] | ActorRef[M],
+        message: M,
+        *,
+        timeout: float | None = None,
+        name: str | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
     ) -> ReplyIterator[Any]: ...
     @overload
     def stream(
-        self, target: str, message: Message[list[T], Any], **how: Unpack[Streaming]
+        self,
+        target: str,
+        message: Message[list[T], Any],
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
     ) -> ReplyIterator[T]: ...
     @overload
     def stream(
-        self, target: str, message: object, **how: Unpack[Streaming]
+        self,
+        target: str,
+        message: object,
+        *,
+        timeout: float | None = None,
+        credits: int = 16,
+        options: SendOptions | None = None,
     ) -> ReplyIterator[Any]: ...
     def stream(
         self,
@@ -342,8 +441,7 @@ class Orchestration(Protocol):
             message: The message; a `Message[list[T]]` types the items as `T`.
             timeout: Seconds to wait for the child's start, and for each item.
             name: The ephemeral child's name; None derives it from the class's name.
-            credits: The maximum number of items that the handler produces in advance; 16 by
-                default.
+            credits: The maximum number of items that the handler produces in advance.
             options: Headers, priority and the like, or None.
 
         Returns:

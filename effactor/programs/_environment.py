@@ -127,8 +127,8 @@ class Call(Operation[R_co]):
 def answer_keys(function: Any) -> list[Any]:
     """List what an answer for a function of `free_call` may be given for, the nearest first."""
     if not hasattr(function, "__self__"):
-        inner = function.func if type(function) is partial else None
-        return [function, *(answer_keys(inner) if inner else [function.__class__.__call__])]
+        kind: Any = function.__class__
+        return [function, *(answer_keys(function.func) if kind is partial else [kind.__call__])]
     owner, name = function.__self__, getattr(function, "__name__", "")
     classes = (owner if isinstance(owner, type) else owner.__class__).__mro__
     inherited = [getattr(cls, name) for cls in classes if hasattr(cls, name)]

@@ -160,7 +160,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
     document = json.loads(
         shell.effactor("simulate", "network:arrives", "--faults", "buggify", "--json").out
     )
-    assert document["conditions"] == ["order any, max_delay 1 s", "at most 1 fault"]
+    assert document["conditions"] == ["order any", "max_delay 1 s", "at most 1 fault"]
     assert document["faults"] == {"buggify": 0}
 
 

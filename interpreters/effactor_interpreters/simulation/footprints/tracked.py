@@ -64,7 +64,7 @@ def _use(self: Any, name: str) -> Any:
 
 
 class _Future(SimulatedFuture[Any]):
-    __init__ = _naming(SimulatedFuture.__init__)
+    __init__ = _naming(SimulatedFuture[Any].__init__)
     __getattribute__ = _use
 
 
