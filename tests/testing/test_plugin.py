@@ -553,3 +553,18 @@ def test_survives(sim):
     result.stdout.fnmatch_lines(
         ["*test_survives: these faults never happened in*, so they are not tested: *external"]
     )
+
+
+@pytest.mark.slow
+def test_a_token_with_a_larger_jitter_is_not_held_against_the_test(session: Session) -> None:
+    body = """
+import asyncio
+
+@pytest.mark.explore(order="asyncio", max_delay=0)
+async def test_in_order():
+    first, second = (asyncio.create_task(asyncio.sleep(1)) for _ in range(2))
+    await second
+    assert first.done()
+"""
+    session(body).assert_outcomes(failed=1)
+    session(body, "--effactor-jitter=0").assert_outcomes(passed=1)

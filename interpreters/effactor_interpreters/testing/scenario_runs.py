@@ -283,10 +283,10 @@ def _again(
 
 def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
     """Say what a token has that the test's present conditions exclude."""
-    for name in ("order", "max_delay", "delivery"):
+    for name in ("order", "max_delay", "jitter", "delivery"):
         had, asked = getattr(recording.conditions, name), settings.get(name, getattr(CALM, name))
         # A failure is told with a smaller delay than the search had, if it needs none.
-        if had > asked if name == "max_delay" else had != asked:
+        if had > asked if name in {"max_delay", "jitter"} else had != asked:
             return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
     conditions = conditions_of(
         "explore",

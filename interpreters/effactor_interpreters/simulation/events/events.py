@@ -423,7 +423,7 @@ class Firing(Event):
 
     def __init__(self, timer: VirtualTimer, *, is_early: bool = False, delay: int = 0) -> None:
         source = timer.source
-        super().__init__(timer.step, timer.seq, timer.key, source, source, timer.what)
+        Event.__init__(self, timer.step, timer.seq, timer.key, source, source, timer.what)
         self.timer: VirtualTimer = timer
         self.is_early: bool = is_early
         self.delay: int = delay

@@ -118,7 +118,7 @@ class VirtualTimer:
         return (self.latest if other.latest > other.when else self.when) < other.when
 
     def __lt__(self, other: VirtualTimer) -> bool:
-        return (self.when, self.seq) < (other.when, other.seq)
+        return self.when < other.when or (self.when == other.when and self.seq < other.seq)
 
 
 class Timers:
