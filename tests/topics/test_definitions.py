@@ -203,12 +203,16 @@ def test_a_broker_in_memory_connects_systems_of_one_loop() -> None:
         system.messages(placed)
         return system
 
+    async def use_briefly() -> None:
+        async with ActorSystem(broker=broker) as system:
+            system.messages(placed)
+
     with asyncio.Runner() as one, asyncio.Runner() as other:
         system = one.run(use())
         with pytest.raises(RuntimeError, match="can be used in only one event loop"):
-            other.run(use())
+            other.run(use_briefly())
         one.run(system.shutdown())
-    asyncio.run(use())
+    asyncio.run(use_briefly())
 
 
 def test_a_dry_run_publishes_nothing_and_says_so() -> None:
