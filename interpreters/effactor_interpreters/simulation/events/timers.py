@@ -126,7 +126,7 @@ class Timers:
 
     Attributes:
         heap: They, the next one first, and some that were cancelled.
-        recent: The same in the order in which they were set, for `Reach`.
+        recent: The timers for `Reach`, which removes cancelled ones and sleeps that may be late.
     """
 
     def __init__(self, *, exact: bool) -> None:

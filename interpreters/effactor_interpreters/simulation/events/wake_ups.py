@@ -255,6 +255,7 @@ def _is(one: Any, other: Any) -> bool:
 
 
 def _is_like(one: Any, other: Any) -> bool:
+    """Take any two integers as equal: they may be the counter of a loop."""
     return (type(one) is int and type(other) is int) or _is(one, other)
 
 

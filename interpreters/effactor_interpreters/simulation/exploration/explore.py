@@ -355,14 +355,15 @@ def explore(
             timers run in exactly asyncio's order; only sleeps, packets and actors' messages vary.
         max_delay: Sleeps of asyncio, packets, messages and replies may be late, by at most this
             many seconds in all in one run; `math.inf` for no limit. Other timers are never late,
-            nor is a sleep in the test function itself. So a timeout fires only if the work and
-            *max_delay* together reach it: raise it to test timeouts and leases.
+            nor, beyond the jitter, is a sleep in the test function itself. So a timeout fires only
+            if the work and *max_delay* together reach it: raise it to test timeouts and leases.
         delivery: The order of messages. `"fifo"` keeps the order between one sender and one
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
         lossy: Whether any message may be lost, in addition to *faults*.
         duplicating: Whether any message may be delivered twice, in addition to *faults*.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
-            by at most this fraction of their time. 0 keeps the exact order.
+            by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
+            after one with a later end.
         max_steps: Number of steps after which a run counts as a livelock.
         jobs: Number of parallel processes. It does not change the result. More than one needs a
             scenario that can be pickled, such as a function at the top level of a module, and a

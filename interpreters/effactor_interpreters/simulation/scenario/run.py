@@ -369,7 +369,8 @@ def simulate(
         lossy: Whether any message may be lost, in addition to *faults*.
         duplicating: Whether any message may be delivered twice, in addition to *faults*.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
-            by at most this fraction of their time. 0 keeps the exact order.
+            by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
+            after one with a later end.
 
     Returns:
         The run. `Run.error` is the exception of the scenario; it is not raised here.
