@@ -12,6 +12,7 @@ from effactor.programs._at_least import at_least
 from effactor.programs._catch import catch
 from effactor.programs._conversions import from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
+from effactor.programs._durability import Again, Signal, free_signal, step_key
 from effactor.programs._effects import Effect, Handling, on, perform
 from effactor.programs._environment import (
     Call,
@@ -72,6 +73,7 @@ from effactor.programs._zip import zip_
 Free = Program
 
 __all__ = [
+    "Again",
     "Ask",
     "AskEphemeral",
     "AskStream",
@@ -99,6 +101,7 @@ __all__ = [
     "Random",
     "Replies",
     "Self",
+    "Signal",
     "Sleep",
     "Spawn",
     "Step",
@@ -127,6 +130,7 @@ __all__ = [
     "free_now",
     "free_random",
     "free_self",
+    "free_signal",
     "free_sleep",
     "free_spawn",
     "free_stop",
@@ -150,6 +154,7 @@ __all__ = [
     "scoped",
     "service",
     "stash",
+    "step_key",
     "traverse",
     "unbecome",
     "unstash_all",

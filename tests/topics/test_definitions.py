@@ -203,16 +203,18 @@ def test_a_broker_in_memory_connects_systems_of_one_loop() -> None:
         system.messages(placed)
         return system
 
-    async def use_briefly() -> None:
-        async with ActorSystem(broker=broker) as system:
+    async def use_briefly(system: ActorSystem) -> None:
+        async with system:
             system.messages(placed)
 
     with asyncio.Runner() as one, asyncio.Runner() as other:
         system = one.run(use())
+        refused = ActorSystem(broker=broker)
         with pytest.raises(RuntimeError, match="can be used in only one event loop"):
-            other.run(use_briefly())
+            other.run(use_briefly(refused))
+        assert "closing" in repr(refused)  # or it warns when the garbage collector finds it
         one.run(system.shutdown())
-    asyncio.run(use_briefly())
+    asyncio.run(use_briefly(ActorSystem(broker=broker)))
 
 
 def test_a_dry_run_publishes_nothing_and_says_so() -> None:

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.storage.database import Database
 
 
 _SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
@@ -283,6 +284,12 @@ class LiveWorld:
     def identity(self) -> str:
         """Draw a random UUID."""
         return uuid4().hex
+
+    def database(self, path: str) -> Database:
+        """Open the file."""
+        from effactor_interpreters.storage import database  # noqa: PLC0415 - few systems have one
+
+        return database.Database(path)
 
     def new_mailbox(self, cell: Cell) -> deque[Any]:
         """Make an ordinary queue."""

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.registry import Names
     from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.storage.database import Database
 
 
 class Timer(Protocol):
@@ -120,6 +121,10 @@ class World(Protocol):
 
     def identity(self) -> str:
         """Draw a name that nothing else has: 32 hexadecimal digits."""
+        ...
+
+    def database(self, path: str) -> Database:
+        """Open the store of this path."""
         ...
 
     def new_mailbox(self, cell: Cell) -> deque[Any]:

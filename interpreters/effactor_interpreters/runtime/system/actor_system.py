@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from collections import deque
     from collections.abc import Callable, Coroutine, Mapping
     from concurrent.futures import Executor
+    from os import PathLike
 
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import Asking, SendOptions
@@ -80,7 +81,7 @@ class ActorSystem:
     # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
     @override
     def __setattr__(self, name: str, value: object) -> None:
-        if name in {"ask_timeout", "broker", "dispatchers", "slow", "strategy"}:
+        if name in {"ask_timeout", "broker", "dispatchers", "renames", "slow", "store", "strategy"}:
             raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
         super().__setattr__(name, value)
 
@@ -95,11 +96,13 @@ class ActorSystem:
         dead_letters: int = 1000,
         dead_letter_bytes: int = 1_000_000,
         broker: Broker | None = None,
+        store: str | PathLike[str] | None = None,
+        renames: Mapping[str, type[Any]] | None = None,
         world: World | None = None,
     ) -> None:
         """Create a system. It starts with its first actor or program."""
         settings = strategy, ask_timeout, dispatchers, slow, dead_letters, dead_letter_bytes, broker
-        self._system = System(self, name, world, *settings)
+        self._system = System(self, name, world, *settings, store, renames)
 
     @override
     def __repr__(self) -> str:
@@ -464,6 +467,8 @@ class ActorSystem:
         await system.ending.run(mode, timeout, together=together)
         if system.subscriptions is not None:
             await system.subscriptions.finish()
+        for database in list(system.databases.values()):
+            await database.close()
 
     async def serve(self, *, timeout: float | None = 10.0) -> None:
         """Run until the process gets SIGTERM or SIGINT (Ctrl-C), then shut down gracefully.

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import math
+import os
 import sys
 from contextvars import ContextVar
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor._arguments import count, seconds, waiting_time
+from effactor._arguments import check_type, count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
@@ -35,6 +37,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.world import World
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.values import Values
 
 _HERE: ContextVar[System | None] = ContextVar("effactor_system", default=None)
 """The system of the innermost `async with`."""
@@ -73,6 +77,8 @@ class System(Registry):
         dead_letters: int = 1000,
         dead_letter_bytes: int = 1_000_000,
         broker: Broker | None = None,
+        store: str | os.PathLike[str] | None = None,
+        renames: Mapping[str, type[Any]] | None = None,
     ) -> None:
         is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
         if not is_text or name == "" or "/" in (name or ""):
@@ -106,6 +112,29 @@ class System(Registry):
         self.given_broker = broker
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
+        self.databases: dict[str, Database] = {}  # closed at the end of its shutdown
+        self._renames = renames
+        if renames is not None:
+            _ = self.values  # which checks them
+        self.store = None if store is None else self.database("ActorSystem", "store", store)
+
+    @cached_property
+    def values(self) -> Values:
+        """Encodes what this system stores."""
+        from effactor_interpreters.storage import values  # noqa: PLC0415 - few systems need it
+
+        return values.Values(self._renames)
+
+    def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
+        """Open a file once, so that its actors and its runs share their commits."""
+        check_type(where, argument, path, str | os.PathLike, "the path of a file")
+        name = os.fspath(path)
+        if name in {"", ":memory:"} or "://" in name:
+            raise ValueError(f'{where}: {argument} must be the path of a file, such as "shop.db"')
+        name = os.path.normpath(name)
+        if name not in self.databases:
+            self.databases[name] = self.world.database(name)
+        return self.databases[name]
 
     @override
     def __repr__(self) -> str:
@@ -152,7 +181,7 @@ class System(Registry):
 
     def enter(self) -> None:
         """Attach the system to the running loop, and let `here` return it."""
-        self.bind()
+        super().bind()  # not its broker: if that refuses, the system is to be shut down
         self._outer = _HERE.get()
         _HERE.set(self)
 

@@ -32,6 +32,7 @@ import re
 import sys
 from asyncio import Task
 from concurrent.futures import Executor, Future
+from functools import cached_property
 from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
@@ -88,6 +89,7 @@ from effactor_interpreters.simulation.world.actor_clocks import Clocks
 from effactor_interpreters.simulation.world.findings import MutableMessages, Unheard
 from effactor_interpreters.simulation.world.free_calls import Randomness
 from effactor_interpreters.simulation.world.options import BusyMailbox, Options, Rounds, RunQueue
+from effactor_interpreters.simulation.world.store import SimulatedDatabase
 from effactor_interpreters.simulation.world.wait_graph import Clients, cause_in
 
 if TYPE_CHECKING:
@@ -105,6 +107,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import Callback
+    from effactor_interpreters.storage.database import Database
 
 
 class SimulatedWorld:
@@ -222,6 +225,17 @@ class SimulatedWorld:
     def identity(self) -> str:
         """Draw 32 hexadecimal digits, from the seed."""
         return self.chance.identity()
+
+    @cached_property
+    def databases(self) -> dict[str, Database]:
+        """The stores by their paths. They outlive all systems of the simulation."""
+        return {}
+
+    def database(self, path: str) -> Database:
+        """Return the store of this path, which is in memory."""
+        if path not in self.databases:
+            self.databases[path] = SimulatedDatabase(path)
+        return self.databases[path]
 
     def clock(self) -> float:
         """Return virtual time, in seconds."""
