@@ -15,7 +15,7 @@ PLAN = """
     from effactor import Message
     from effactor import ActorRef
     from effactor import program
-    from effactor import free_call, free_sleep
+    from effactor import free_call, free_signal, free_sleep
     from effactor import pure
     from effactor import free_ask
 
@@ -41,6 +41,8 @@ PLAN = """
 
 
     five = {Look: 5}
+    approval = free_signal("approved")
+    approving = {"approved": 7}
 
 
     @program
@@ -97,6 +99,13 @@ def test_answers_come_from_a_mapping(shell: Shell, answers: str) -> None:
     assert result.status == 0
     assert "replies 5" in result.out
     assert "call notify(5)" in result.out
+
+
+def test_a_signal_is_answered_by_its_name(shell: Shell) -> None:
+    result = shell.effactor("dry-run", "plan:approval", "--answers", "approving")
+    assert result.status == 0
+    assert "signal 'approved'" in result.out
+    assert "returns 7" in result.out
 
 
 def test_formats(shell: Shell) -> None:

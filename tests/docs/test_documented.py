@@ -52,6 +52,7 @@ NOT_SHOWN = {
     "FlatMap": "users write bind",
     "Free": "another name of Program",
     "Pure": "users write pure",
+    "Signal": "an operation, like Ask, which is shown",
     "Step": "what a block yields; only type checkers see it",
     "flatMap": "another name of bind",
     "unwatch": "does what free_unwatch does, which is shown",

@@ -20,6 +20,7 @@ from effactor._fields import names_of
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import arguments_of, unaliased
 from effactor.actors._ref import ActorRef
+from effactor.programs._durability import Signal
 from effactor.programs._effects import Effect
 from effactor.programs._environment import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure
@@ -249,6 +250,8 @@ def _keys(operation: Any, subject: Any) -> Iterator[Any]:
     yield operation
     if class_of(operation) is Call:  # a function's class says nothing about it
         yield from answer_keys(subject)
+    elif class_of(operation) is Signal:
+        yield operation.name
     elif subject is not NO_STUB:
         yield from (subject, *class_of(subject).__mro__)
     yield class_of(operation)

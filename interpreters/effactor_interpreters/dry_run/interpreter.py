@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor._arguments import count
+from effactor.programs._durability import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
 from effactor.programs._program import Handle, Program
@@ -37,13 +38,14 @@ def dry_run(
     declared type, such as `0`, `""`, an empty list, or None for an optional type. The type is the
     reply type of the message, or for `free_call` the return annotation. Only `free_sleep` advances
     the time, which starts at 2000-01-01. Random numbers are 0.5, UUIDs count from 1, and a lookup
-    always finds its actor.
+    always finds its actor. A signal without an answer never comes, so a timeout around it fires.
 
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
-    Look("tea"))`; a message, an effect, or a function of `free_call`; the class of a message or
-    effect, or a base class; the class of an operation. For a task of an ephemeral agent, the class
-    of the agent comes first. A method of a class, such as `Payments.charge`, stands for that method
-    of every instance, also of subclasses; a key for one instance comes first.
+    Look("tea"))`; a message, an effect, a function of `free_call`, or the name of a signal; the
+    class of a message or effect, or a base class; the class of an operation. For a task of an
+    ephemeral agent, the class of the agent comes first. A method of a class, such as
+    `Payments.charge`, stands for that method of every instance, also of subclasses; a key for one
+    instance comes first.
 
     The values of *answers* can be:
 
@@ -79,7 +81,7 @@ def dry_run(
     recorder = Recorder(f"/{name_of(program)}#1", limit)
     operations = Operations(recorder, Answers(answers))
     # Outermost, so it gets the effects that the program leaves unhandled.
-    handled: Program[Any, Any, Any] = Handle(program, ((Effect, operations.perform),))
+    handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
     fiber = Fiber(operations.table(), recorder)
     try:
         outcome = recorder.run(fiber, handled)

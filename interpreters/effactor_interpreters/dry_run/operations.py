@@ -54,7 +54,7 @@ from effactor_interpreters.dry_run.answers import (
     value_of,
     zero,
 )
-from effactor_interpreters.fibers.coordination import COORDINATION
+from effactor_interpreters.fibers.coordination import COORDINATION, receive_signal
 from effactor_interpreters.fibers.signals import OperationFailed
 from effactor_interpreters.fibers.synchronous import EPOCH, without_fibers
 from effactor_interpreters.fibers.timeouts import Sleeping
@@ -109,7 +109,7 @@ class Operations:
 
     def table(self) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
         """List the functions by operation."""
-        coordination = dict.fromkeys(COORDINATION, self.coordinate)
+        coordination = dict.fromkeys((*COORDINATION, ops.Signal), self.coordinate)
         return {**without_fibers(self._answering()), **coordination, ops.Sleep: self.sleep}
 
     def _answering(self) -> dict[type[Any], Callable[[Any], Any]]:
@@ -323,12 +323,12 @@ class Operations:
         return fiber.wait(sleeping)
 
     def coordinate(self, operation: Any, fiber: Fiber) -> Any:
-        """Do it with queues and the like of this run, unless the user has another answer."""
+        """Do it with the queues, signals and so on of this run, unless the user has an answer."""
         stub = self._answers.find(operation)
         path = self._recorder.path
         self._recorder.begin("coordinate", path, operation)
         if stub is NO_STUB:
-            return COORDINATION[type(operation)](operation, fiber)
+            return COORDINATION.get(type(operation), receive_signal)(operation, fiber)
         fails = () if type(operation) is DeferredGet else None
         return self._settled(path, lambda: resolve(stub, operation), fails=fails)
 

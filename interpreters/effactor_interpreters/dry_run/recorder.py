@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Never
 
 from typing_extensions import override
 
-from effactor.errors import Deadlock, Livelock
+from effactor.errors import Deadlock, Livelock, MissingAnswer
 from effactor.traces._record import Kind, TraceRecord, sentence
 from effactor_interpreters.fibers.signals import FUEL, Abandoned
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -97,6 +97,8 @@ class Recorder(VirtualOwner):
 
     @override
     def stuck(self, deadlock: Deadlock) -> Never:
+        for name in self.coordination.awaited_signals():
+            self.abandon(MissingAnswer(f"signal {name!r}", f"write answers={{{name!r}: ...}}"))
         self.abandon(deadlock)
 
     @override

@@ -1,4 +1,4 @@
-"""Queues, semaphores and deferreds: what their operations do in every interpreter.
+"""Queues, semaphores, deferreds and signals: what their operations do in every interpreter.
 
 `effactor.coordination` has the rules of who is served when; here the fibers wait.
 A fiber that is interrupted leaves its waiting line. What it was given already is
@@ -12,8 +12,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
+from effactor._arguments import check_type
 from effactor.coordination._deferred import DeferredComplete, DeferredGet, DeferredIsDone
-from effactor.coordination._queue import QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
+from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
 from effactor.coordination._semaphore import (
     SemaphoreAcquire,
     SemaphoreAvailable,
@@ -30,7 +31,14 @@ if TYPE_CHECKING:
     from effactor.coordination._handle import Handle, WaitQueue
     from effactor.coordination._queue_rules import Entry, QueueRules
     from effactor.coordination._semaphore import SemaphoreRules
+    from effactor.programs._durability import Signal
     from effactor_interpreters.fibers.fiber import Fiber
+
+
+class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
+    """The signals of one name: a queue that traces and errors call a signal."""
+
+    KIND = "signal"
 
 
 class Contents:
@@ -40,10 +48,11 @@ class Contents:
     references any more.
     """
 
-    __slots__ = ("_known",)
+    __slots__ = ("_known", "_signals")
 
     def __init__(self) -> None:
         self._known: WeakKeyDictionary[Handle, Any] | None = None
+        self._signals: dict[str, Signals] = {}
 
     @property
     def _rules(self) -> WeakKeyDictionary[Handle, Any]:
@@ -62,6 +71,15 @@ class Contents:
         if rules is None:
             rules = self._rules[handle] = handle.empty_contents()
         return rules
+
+    def signals(self, name: str) -> Signals:
+        """Return the queue of the signals of a name."""
+        check_type("signal", "name", name, str, "a string")
+        return self._signals.setdefault(name, Signals(name=name))
+
+    def awaited_signals(self) -> list[str]:
+        """Name the signals that somebody waits for."""
+        return [name for name, queue in self._signals.items() if self.of(queue).getters]
 
     def forget_waiters_of(self, owner: object) -> None:
         """Take the fibers of an owner that crashed out of all waiting lines.
@@ -158,7 +176,7 @@ def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
     return None
 
 
-def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
+def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") -> Any:
     """Take the next item, once there is one."""
     rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
     if not rules.items:
@@ -167,12 +185,17 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
             fiber.resume(entry.item, partial(_undo, rules, rules.give_back, entry))
 
         def describe() -> str:
-            return f"an item of {operation.queue.describe()}"
+            return f"{what} {operation.queue.describe()}"
 
         return Waiting(fiber, operation, rules, describe, serve).begin(rules.getters)
     item = rules.take().item
     settle(rules)
     return item
+
+
+def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
+    """Take the next signal. It is not in `COORDINATION`, because `step` leaves it to its caller."""
+    return queue_get(QueueGet(fiber.owner.coordination.signals(operation.name)), fiber, "the")
 
 
 def queue_done(operation: QueueDone, fiber: Fiber) -> None:

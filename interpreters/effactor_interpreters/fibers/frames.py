@@ -15,6 +15,7 @@ from returns.result import Failure, Success
 
 from effactor._quoting import quoted
 from effactor.errors import Failed, NoInterpreter, is_one_of
+from effactor.programs._durability import Round
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import (
@@ -134,8 +135,8 @@ def _bracket(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
 
 
 def _scoped(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
-    scope = Scope(fiber.scope, fiber.spawn_scope)
-    fiber.scope = fiber.spawn_scope = scope
+    scope = fiber.scope = Scope(fiber.scope, fiber.spawn_scope)
+    fiber.spawn_scope = scope if type(p) is Scoped else fiber.spawn_scope
     return p.source, (SCOPE, scope, frames)
 
 
@@ -150,6 +151,7 @@ _ENTER: dict[type[Any], Callable[[Fiber, Any, Frame], tuple[Any, Frame]]] = {
     Uninterruptible: _uninterruptible,
     Bracket: _bracket,
     Scoped: _scoped,
+    Round: _scoped,
     Named: _named,
     Handle: _handle,
     AmongHandlers: _among_handlers,

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, Never, overload
 
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
+from effactor.programs._durability import Again, in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
@@ -234,5 +235,5 @@ def run_free(
             )
     handled: Program[A, Any, Any] = Handle(program, tuple(effects.items())) if effects else program
     owner = VirtualOwner()
-    outcome: Exit[A, Any] = owner.run(Fiber(without_fibers(operations), owner), handled)
-    return answer_of(outcome)
+    result: A = answer_of(owner.run(Fiber(without_fibers(operations), owner), handled))
+    return run_free(in_rounds(result.program), handlers) if type(result) is Again else result

@@ -42,6 +42,7 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
+from effactor.programs._durability import current_key
 from effactor.programs._exits import Interrupted
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._program import Program
@@ -150,6 +151,8 @@ class Cell(TaskProtocol, FiberOwner):
         self.system: System = system
         self.parent: Cell | None = parent
         self.variables: Context = copy_context()  # of its handlers
+        if current_key.get() is not None:  # that of the step or message which starts the actor
+            self.variables.run(current_key.set, None)
         self.state: int = IDLE
         # Queued items; None while there are none, because an empty deque is large.
         self.mailbox: deque[Any] | Closed | None = None

@@ -18,6 +18,7 @@ from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import PLAIN
 from effactor.events import Delivered, HandlerRaised, Replied
+from effactor.programs._durability import current_key
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
@@ -277,9 +278,15 @@ def _receive_within_limits(
     acted_for = ACTS_FOR.get() if followed else None
     if followed:
         ACTS_FOR.set(envelope)
+    options = envelope.options
+    key = envelope.id if options is not None and (options.id or envelope.is_from_server) else None
+    if key is not None:
+        current_key.set(key)
     try:
         return (yield from receive(envelope, cell, is_within_limits=True))
     finally:
+        if key is not None and current_key.get() is key:  # a driver may be closed in any context
+            current_key.set(None)
         if passes_on:
             system.limits -= 1
         if limit is not None:

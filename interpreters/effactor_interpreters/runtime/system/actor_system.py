@@ -9,6 +9,7 @@ from typing_extensions import Unpack, override
 
 from effactor._arguments import count
 from effactor.actors._spawn_options import props
+from effactor.programs._durability import Again, in_rounds
 from effactor.programs._exits import Interrupted
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._structure import a_program
@@ -400,7 +401,7 @@ class ActorSystem:
             program: The program.
 
         Returns:
-            The result of the program.
+            The result of the program. If that is `Again(program)`, the run goes on with it.
 
         Raises:
             Failed: If the program failed with a value that is not an exception. Failures that are
@@ -414,18 +415,35 @@ class ActorSystem:
         program = a_program("run_free", "program", program)
         cell = system.current_cell()
         if cell is not None:
-            answer: A = await cell.run_program(program)
-            return answer
-        if system.closing:
-            system.ending.check_outside("cannot run programs any more")
-        run = Run(system, program)
-        outcome = run.begin()
-        if outcome is None:
-            outcome = await run.end()
-        if type(outcome) is Interrupted:
-            raise asyncio.CancelledError
-        result: A = answer_of(outcome)
-        return result
+            result: A = await cell.run_program(program)
+        else:
+            if system.closing:
+                system.ending.check_outside("cannot run programs any more")
+            run = Run(system, program)
+            outcome = run.begin()
+            if outcome is None:
+                outcome = await run.end()
+            if type(outcome) is Interrupted:
+                raise asyncio.CancelledError
+            result = answer_of(outcome)
+        # Only a run that goes on pays for the rounds.
+        return await self.run_free(in_rounds(result.program)) if type(result) is Again else result
+
+    async def signal(self, name: str, value: Any = None) -> None:
+        """Send a signal to a program of this system that waits in `free_signal(name)`.
+
+        One program receives it: the one that has waited longest, or else the next one that waits.
+        The call does not wait for that. The signal is kept in memory; for a durable run, use
+        `Durable.signal`.
+
+        Args:
+            name: The name of the signal. The system keeps a small queue for each name.
+            value: What `free_signal` returns.
+
+        Raises:
+            ActorStopped: If the system is shutting down.
+        """
+        await self.run_free(self._system.coordination.signals(name).put(value).named("signal"))
 
     # ------------------------------------------------------------ the end
 

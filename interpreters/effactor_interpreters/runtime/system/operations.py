@@ -16,6 +16,7 @@ from effactor.actors._ref import binding_of
 from effactor.errors import ActorNotFound, ActorStopped, Deadlock
 from effactor.programs._exits import Cancellation, Interrupted
 from effactor.programs._structure import function_name, is_program
+from effactor_interpreters.fibers.coordination import receive_signal
 from effactor_interpreters.fibers.operation_table import ENGINE
 from effactor_interpreters.fibers.signals import FATAL, SUSPENDED, AtOnce, OperationFailed
 from effactor_interpreters.fibers.timeouts import sleep
@@ -246,6 +247,7 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     ),
     ops.Log: _log,
     ops.Call: _call,
+    ops.Signal: receive_signal,
     ephemeral_ask.StartChild: ephemeral_ask.start_child,
     **BECOMING,
     **STASHING,

@@ -133,7 +133,7 @@ _EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]
 # Operations with an effect: before or after each of them an actor may crash.
 _RISKY: frozenset[type[Any]] = frozenset(
     (*_EFFECTS, *COORDINATION, ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn)
-) | {StartChild, Stash}
+) | {StartChild, Stash, ops.Signal}
 
 # Noted before they are performed: what they lead to comes after them.
 _NOTED_FIRST: frozenset[Kind] = frozenset(
@@ -228,7 +228,7 @@ def _risky(perform: Any, world: SimulatedWorld) -> Any:
 _RECORDED: Final[dict[type[Any], Any]] = {
     **OPERATIONS,
     **{cls: _recorded(cls, *effect) for cls, effect in _EFFECTS.items()},
-    **dict.fromkeys(COORDINATION, _coordinate),
+    **dict.fromkeys((*COORDINATION, ops.Signal), _coordinate),
     ops.Spawn: _spawned,
     ops.AskEphemeral: _spawned,
     StartChild: _spawned,
@@ -254,4 +254,4 @@ def _coordinated(operation: Any) -> str:
         found = getattr(operation, name, None)
         if found is not None:
             return f"{name} {found.describe()}"
-    return ""
+    return f"queue signal {operation.name!r}"  # as for the `put` that sends it

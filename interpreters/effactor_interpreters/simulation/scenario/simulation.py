@@ -16,6 +16,7 @@ from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import SpawnOptions, props
 from effactor.errors import ActorNotFound, Deadlock, Livelock
 from effactor.faults._fault import check_clock, sides_of
+from effactor.programs._durability import in_rounds
 from effactor.programs._exits import Interrupted
 from effactor.programs._operation import a_ref, check_spawn
 from effactor.programs._program import Program
@@ -234,7 +235,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         """
         runs: list[Run] = []
         for program in programs:
-            run = Run(self._system, a_program("sim.run", "program", program))
+            run = Run(self._system, in_rounds(a_program("sim.run", "program", program)))
             self._system.runs[run] = None
             self._world.begin_later(run, run.begin)
             runs.append(run)
@@ -257,6 +258,22 @@ class Simulation(Oracles, metaclass=_SimulationType):
                 raise RuntimeError(f"{run.full_path} was interrupted")
             answers.append(answer_of(outcome))
         return answers
+
+    def signal(self, name: str, value: Any = None, *, after: float | None = None) -> None:
+        """Send a signal to a program that waits in `free_signal(name)`, as `system.signal` does.
+
+        The call returns at once. Call it before `run`: the signal waits for its receiver.
+
+        Args:
+            name: The name of the signal.
+            value: What `free_signal` returns.
+            after: Seconds of virtual time until the signal is sent; None to send it now.
+        """
+        run = Run(self._system, self._system.coordination.signals(name).put(value).named("signal"))
+        if delay := seconds("sim.signal", "after", after):
+            self._world.call_later(delay, run.begin, f"signal {name!r}")
+        else:
+            run.begin()
 
     def actor(self, ref: ActorRef[Any]) -> Any:
         """Return the actor object of a ref, to check its state.

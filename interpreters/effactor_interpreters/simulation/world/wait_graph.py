@@ -387,6 +387,8 @@ def deadlock(
     if is_task:
         told.update(dict.fromkeys(graph.chain(SCENARIO)))
     told.update(dict.fromkeys(_stashes(systems)))
+    for name in [name for system in systems for name in system.coordination.awaited_signals()]:
+        told[f"nobody sends the signal {name!r} (write sim.signal({name!r}, value))"] = None
     holding = any(map(graph.holders, circle))
     full = any(getattr(waiter.waited, "message", None) is ROOM_OF for waiter in circle)
     awaiting = all(isinstance(waiter.waited, AsyncioWait) for waiter in circle)
