@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, overl
 
 from typing_extensions import TypeVar, Unpack, override
 
+from effactor._arguments import check_type
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._spawn_options import DEFAULT, Props, props
 from effactor.actors._stopping import StopMode
+from effactor.programs._operation import is_name
 from effactor.programs._typevars import A, E, In, M, Out, R
 
 if TYPE_CHECKING:
@@ -181,6 +183,13 @@ class Actor(Generic[M_contra]):
     The type argument lists the message types: `class Counter(Actor[Inc | Get])`. Write a `@handler`
     for each type, or one `on_receive` for all. A handler may be a `def` or an `async def`. If it
     returns a `Program`, the program runs as this actor. An actor handles one message at a time.
+
+    `class Card(Actor[Charge], persistent="card")` makes the actors of a class persistent. They need
+    `save_state`, `load_state`, a name or a virtual id, and `ActorSystem(store=...)`. The state, the
+    reply and the id of each message are stored in one transaction before the reply leaves. A
+    repeated id gets the first reply or declared failure. A handler that raises or is cancelled
+    changes no state. `on_started` sees the stored state. The state is stored under `"card"` and the
+    name of the actor, so the class may be moved or renamed. Subclasses inherit the option.
     """
 
     # The runtime sets it after construction, so subclasses need not call
@@ -202,6 +211,7 @@ class Actor(Generic[M_contra]):
     _cell: HasContext
 
     __effactor_props__: ClassVar[Props] = DEFAULT
+    __effactor_persistent__: ClassVar[str | None] = None
 
     @override
     def __init_subclass__(
@@ -212,6 +222,7 @@ class Actor(Generic[M_contra]):
         dispatcher: str | None = _INHERITED,
         reentrant: bool | None = _INHERITED,
         concurrency: int | None = _INHERITED,
+        persistent: str | None = _INHERITED,
         **kwargs: Any,
     ) -> None:
         """Check the handlers and build the dispatch table.
@@ -226,6 +237,7 @@ class Actor(Generic[M_contra]):
             dispatcher: The dispatcher of `def` handlers.
             reentrant: Whether the handlers of one actor may overlap without a limit.
             concurrency: The maximum number of overlapping handlers.
+            persistent: The name under which the states of the actors are stored; None for none.
             kwargs: Arguments for other base classes.
         """
         super().__init_subclass__(**kwargs)
@@ -240,6 +252,10 @@ class Actor(Generic[M_contra]):
         declared = props(cls.__qualname__, said)
         if declared is not DEFAULT:
             cls.__effactor_props__ = declared.over(cls.__effactor_props__)
+        if persistent is not _INHERITED:
+            cls.__effactor_persistent__ = persistent
+        if cls.__effactor_persistent__ is not None:
+            _check_persistent(cls)
         cls.__effactor_behavior__ = behavior_of(cls)
 
     @property
@@ -484,6 +500,15 @@ class Actor(Generic[M_contra]):
         raise NotImplementedError(
             f"{type(self).__name__} has no load_state; define both save_state and load_state"
         )
+
+
+def _check_persistent(cls: type[Actor[Any]]) -> None:
+    name, where = cls.__effactor_persistent__, cls.__qualname__
+    check_type(where, "persistent", name, str, 'a name such as "card"')
+    if not is_name(name):
+        raise ValueError(f"{where}: persistent must be a name without / and #, got {name!r}")
+    if cls.save_state is Actor.save_state or cls.load_state is Actor.load_state:
+        raise TypeError(f"{where} is persistent; define both save_state and load_state")
 
 
 Actor.__effactor_behavior__ = behavior_of(Actor)

@@ -121,7 +121,7 @@ class Behavior:
         catch_all: The class's own `on_receive`, or None.
         catch_all_is_coroutine: Whether that is `async def`.
         names: Names of the message types with a handler, for errors.
-        has_started: Whether the class overrides `on_started`.
+        has_started: Whether the class overrides `on_started`, or has a state to load.
         has_stopped: Whether the class overrides `on_stopped`.
         reads_envelopes: Whether a method of the class reads `self.context.message`.
         needs_configuration: Whether its actors are configured cells, whatever `spawn` is given.
@@ -136,13 +136,15 @@ class Behavior:
     ) -> None:
         """Sort the handlers of *cls* by how they run."""
         self.annotation: Any = annotation
-        self.has_started: bool = _overridden(cls, "on_started") is not None
+        is_persistent = getattr(cls, "__effactor_persistent__", None) is not None
+        self.has_started: bool = is_persistent or _overridden(cls, "on_started") is not None
         self.has_stopped: bool = _overridden(cls, "on_stopped") is not None
         self.reads_envelopes: bool = reads_envelopes(cls)
         # An actor with a stop policy, or whose handlers look at their envelopes or overlap.
         self.needs_configuration: bool = (
             _overridden(cls, "stop_policy") is not None
             or self.reads_envelopes
+            or is_persistent
             or getattr(cls, "__effactor_props__", DEFAULT) is not DEFAULT
         )
         self.topics: tuple[Topic[Any], ...] = topics_of(cls)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Any, NamedTuple, final
+from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from typing_extensions import override
 
@@ -11,15 +11,20 @@ from effactor._arguments import check_type
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import module_of
 from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef, Unbound
 
-_ROOT = "/virtual/"
+if TYPE_CHECKING:
+    from effactor.actors._spawn_options import SpawnOptions
+    from effactor.programs._typevars import M
+
+ROOT = "/virtual/"
 
 
 class VirtualId(NamedTuple):
     """The identity of a virtual actor: its class and its id.
 
     Attributes:
-        kind: The class, with its module: `shop.carts.Cart`.
+        kind: The class, with its module: `shop.carts.Cart`; or the name of a persistent class.
         id: The id, as it was given.
     """
 
@@ -55,8 +60,8 @@ class VirtualId(NamedTuple):
         Raises:
             ValueError: If it is not the path of a virtual actor.
         """
-        kind, slash, name = path.removeprefix(_ROOT).partition("/")
-        if not (path.startswith(_ROOT) and kind and slash and name) or "/" in name:
+        kind, slash, name = path.removeprefix(ROOT).partition("/")
+        if not (path.startswith(ROOT) and kind and slash and name) or "/" in name:
             raise ValueError(
                 f"VirtualId.at: path must look like /virtual/<class>/<id>, got {quoted(path)}"
             )
@@ -87,7 +92,7 @@ class VirtualId(NamedTuple):
 
         A path's last segment has no slash: there, an id's `%` and `/` are `%25` and `%2F`.
         """
-        return f"{_ROOT}{self.kind}/{self.id.replace('%', '%25').replace('/', '%2F')}"
+        return f"{ROOT}{self.kind}/{self.id.replace('%', '%25').replace('/', '%2F')}"
 
     @override
     def __str__(self) -> str:
@@ -104,7 +109,51 @@ def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
     check_type(where, "id", id_, str, "a string", "; write str(...)")
     if not id_:
         raise ValueError(f"{where}: id must not be empty")
-    return VirtualId(f"{module_of(actor)}.{actor.__qualname__}", id_)
+    return VirtualId(kind_of(actor), id_)
+
+
+def kind_of(cls: type[Actor[Any]]) -> str:
+    """Return what paths call a class."""
+    return cls.__effactor_persistent__ or f"{module_of(cls)}.{cls.__qualname__}"
+
+
+@final
+class Address(Unbound):
+    """The binding of a ref to a virtual actor: the class, which a path alone does not give.
+
+    In the programs of a registry it also has the options of the start, and the registry's system.
+    """
+
+    __slots__ = ("cls", "home", "how")
+
+    def __init__(self, path: str, cls: type[Actor[Any]], how: SpawnOptions, home: Any) -> None:
+        super().__init__(path)
+        self.cls, self.how, self.home = cls, how, home
+
+
+def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the field's word
+    """Return a ref to the virtual actor of a class and an id. Its first message starts the actor.
+
+    The ref is plain data, and belongs to no system: use it in programs, or with `system.ask`. If
+    the constructor has arguments, or the ref has been stored or pickled, the system must know the
+    class: `VirtualActorRegistry(system, actors=[partial(Card, gateway)])`.
+
+    Args:
+        cls: The actor's class.
+        id: The id, a non-empty string.
+
+    Returns:
+        A ref that reaches all instances of the actor, one after the other.
+
+    Examples:
+        >>> from effactor import Actor, virtual
+        >>> class Cart(Actor[str]):
+        ...     def on_receive(self, message: str) -> None: ...
+        >>> virtual(Cart, "ada") == virtual(Cart, "ada"), virtual(Cart, "ada").name
+        (True, 'ada')
+    """
+    path = name_of("virtual", cls, id).path
+    return ActorRef(path, None, Address(path, cls, {}, None))
 
 
 def _is_class(given: object) -> bool:

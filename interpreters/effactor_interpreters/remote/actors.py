@@ -274,9 +274,8 @@ class RemoteActors:
         assert envelope is not None
         if self.pending.requests.pop(request.number, None) is None:
             return
-        registry: Any = envelope.cell.system.virtual_actors
         try:
-            forward(registry._activations.at(_parts(request.path).path), envelope)  # noqa: SLF001
+            forward(envelope.cell.system.activations.at(_parts(request.path).path), envelope)
         except Exception as error:  # of its constructor, or of a system that has ended
             handler_failed(request.reply, error)
         else:

@@ -215,10 +215,7 @@ class HostedActors:
             reason = "belongs to a system that was shut down"
             reply.set_exception(ActorStopped(f"/{about['system']}{path}", None, reason))
             return
-        cell = system.cells.get(path)
-        if cell is None and system.virtual_actors is not None:
-            activations = system.virtual_actors._activations  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
-            cell = activations.at(path)
+        cell = system.cells.get(path) or system.activations.at(path)
         if about["what"] == "lookup":
             reply.set_result(None if cell is not None else list(system.nearest(path)))
         elif cell is None:

@@ -46,6 +46,7 @@ from effactor_interpreters.runtime.messages.replies import (
 )
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.runtime.middleware.chain import Chain
+from effactor_interpreters.runtime.middleware.persistence import Persistence
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED, Closed
@@ -97,6 +98,7 @@ class Configuration:
     """What a configured cell has beside its cold state."""
 
     props: Props  # what its spawn asked for
+    persistence: Persistence | None = None  # stores the state of a persistent actor
     has_limits: bool = False  # whether messages grow too old, or one may be its last
     is_bare: bool = False  # whether no setting looks at envelopes
     inbox: Inbox | None = None  # where its messages wait, if its mailbox has rules
@@ -111,6 +113,8 @@ class Configuration:
 
     def __post_init__(self) -> None:
         mailbox, middlewares = self.props.mailbox, self.props.middlewares
+        if self.persistence is not None:
+            middlewares = (*(middlewares or ()), self.persistence)
         if mailbox is not None:
             self.inbox, self.time_to_live = mailbox.open(), mailbox.time_to_live
         if middlewares:
@@ -406,7 +410,7 @@ def configured(
 ) -> ConfiguredCell:
     """Make a cell with configuration for an actor that *factory* has made."""
     cell = ConfiguredCell(system, actor, parent, path)
-    configuration = Configuration(props)
+    configuration = Configuration(props, Persistence(cell) if actor.__effactor_persistent__ else None)
     configuration.policy = policy_of(cell, actor.stop_policy())
     if props.dispatcher:
         configuration.dispatcher = system.dispatchers.find(props.dispatcher, cell)

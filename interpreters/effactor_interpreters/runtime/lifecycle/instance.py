@@ -71,6 +71,7 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
             yield from cell.finish(inbox.connect())
         if cell.leads is not None:
             yield from cell.leads.begin()
+        yield from chain.restore(cell)
         yield from chain.started(cell)
         yield from cell.finish(cell.actor.on_started())
     except BaseException as error:
@@ -237,6 +238,7 @@ def _begin_instance(cell: Cell, error: BaseException) -> Generator[Any, Any, Bas
     try:
         yield from chain.restarts(cell, error)
         cell.replace_actor()
+        yield from chain.restore(cell)
         if cell.leads is not None:
             yield from cell.leads.begin()
         yield from cell.finish(cell.actor.on_restart(error))

@@ -14,9 +14,9 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
-from effactor.errors import AskFailed, MessageDropped, Unhandled
+from effactor.errors import AskFailed, HandlerFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
-from effactor_interpreters.runtime.messages.replies import settle
+from effactor_interpreters.runtime.messages.replies import handler_failed, settle
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -34,8 +34,10 @@ SLOW: Final = "a subscriber of a topic is too slow"
 UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
+UNSTORED: Final = "a persistent actor could not take them"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
+_WORTH_A_WARNING: Final[dict[type[AskFailed], str]] = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,8 +132,10 @@ def refuse(
         tell_of_drop(envelope, error)
     if reply is None:
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
-        lost = UNHANDLED if type(error) is Unhandled else ""
+        lost = _WORTH_A_WARNING.get(type(error), "")
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
+    elif type(error) is HandlerFailed and not reply.done():
+        handler_failed(reply, error.cause)
     elif not reply.done():
         reply.set_exception(error)
 

@@ -83,6 +83,13 @@ def _wrong(ctx: Any, more: tuple[Any, ...]) -> TypeError:
     )
 
 
+def restore(cell: Cell) -> Generator[Any, Any, None]:
+    """Give a persistent actor its stored state."""
+    configuration = cell.configuration
+    if configuration is not None and configuration.persistence is not None:
+        yield from cell.finish(configuration.persistence.restore())
+
+
 def started(cell: Cell) -> Generator[Any, Any, None]:
     """Tell that the actor starts. Where one raises, the others are not told any more."""
     configuration = cell.configuration

@@ -76,6 +76,10 @@ class ActorSystem:
         dead_letters: Number of dead letters to keep; 0 keeps none.
         dead_letter_bytes: Largest memory for dead letters, in bytes. The size is an estimate.
         broker: The broker for published messages; None means a new `MemoryBroker`.
+        store: The SQLite file of persistent actors, which is created if need be. Several processes
+            may share it. In a simulation it is kept in memory.
+        renames: The classes of stored values that were renamed or moved, by their old names:
+            `{"shop.Receipt": Invoice}`.
         world: The world in which the system runs; None means the running event loop.
     """
 

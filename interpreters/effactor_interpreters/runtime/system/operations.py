@@ -32,7 +32,7 @@ from effactor_interpreters.runtime.lifecycle import instance, supervision, termi
 from effactor_interpreters.runtime.mailbox.open_mailbox import STASHING
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages import system_messages as messages
-from effactor_interpreters.runtime.messages.addresses import receiver
+from effactor_interpreters.runtime.messages.addresses import asked, known_cell, receiver
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.scheduling.states import STOPPED
@@ -58,9 +58,7 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
     found: Any = binding_of(operation.ref)
     # The most frequent case of `receiver`, whose call is a tenth of an ask.
     known = type(found) is PlainCell and found.system is system
-    cell: Cell | None = found if known else receiver(system, operation.ref)
-    if cell is None:
-        raise OperationFailed(system.nobody(operation.ref, message))
+    cell: Cell = found if known else asked(system, operation.ref, message)
     timeout, options = operation.time_limit, operation.options
     try:
         if (
@@ -125,7 +123,7 @@ def _its_actor(ref: ActorRef[Any], system: System) -> Cell | None:
 
     An actor of another system is an error.
     """
-    cell, bound = receiver(system, ref), cast("Any", binding_of(ref))
+    cell, bound = known_cell(system, ref), cast("Any", binding_of(ref))
     if cell is None and getattr(bound, "system", system) is not system and bound.state != STOPPED:
         raise RuntimeError(str(system.nobody(ref, None)))
     return cell

@@ -25,6 +25,7 @@ from effactor.actors._pool import Pool
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT
+from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, NameTaken
 from effactor.programs._operation import check_spawn, is_name
 from effactor.topics._topic import subscription_of
@@ -40,6 +41,7 @@ from effactor_interpreters.runtime.lifecycle.instance import stop_is_coming
 from effactor_interpreters.runtime.lifecycle.supervision import Restarts
 from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped, stopper
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
+from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.dead_letters import (
     NOBODY,
     UNSTARTED,
@@ -49,6 +51,7 @@ from effactor_interpreters.runtime.messages.dead_letters import (
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, unwanted
+from effactor_interpreters.runtime.middleware import persistence
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
 from effactor_interpreters.runtime.scheduling.states import STOPPED, why_stopped
@@ -238,6 +241,9 @@ class Registry(Scheduler):
             name = self.number(name) if parent is None else _child_name(parent, name)
         path = f"{prefix}/{name}"
         system: Any = self  # every registry is a system's
+        if kind.__effactor_persistent__:
+            is_alone = member_of is None and how.concurrency in {None, 1}
+            persistence.check(system, actor, parent, path, alone=is_alone)
         if member_of is not None:
             cell: Cell = Worker(system, actor, parent, path, member_of)
         elif (
@@ -429,7 +435,9 @@ class Registry(Scheduler):
         bound = binding_of(target)
         if not isinstance(bound, Unbound):
             return bound
-        return self.find(target) or MissingActor(cast("System", self), target)
+        system = cast("System", self)
+        cell = self.find(target) if where == "stop" else receiver(system, target)
+        return cell or MissingActor(system, target)
 
     def nobody(self, ref: ActorRef[Any], message: Any) -> ActorStopped:
         """Make the error of an ask to a ref that names no living actor."""
@@ -446,6 +454,8 @@ class Registry(Scheduler):
         """Make the error of an ask to a path without an actor."""
         nearest = self.nearest(path)
         hint = f" (did you mean {' or '.join(nearest)}?)" if nearest else ""
+        if path.startswith(ROOT):
+            hint = "; if it is a virtual actor, name its class in actors=[...]"
         return ActorStopped(f"/{self.name}{path}", message, f"does not exist{hint}")
 
     def tell_nobody(self, ref: ActorRef[Any], message: Any) -> None:

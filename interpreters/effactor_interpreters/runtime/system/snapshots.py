@@ -23,6 +23,7 @@ from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import Callback
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.middleware import chain
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ def _load_one(state: Any, cell: Cell) -> Generator[Any, Any, None]:
     if cell.leads is not None:
         yield from cell.leads.rest()
     yield from cell.finish(cell.actor.load_state(state))
+    yield from chain.restore(cell)  # what a persistent actor has stored is newer
 
 
 _SAVE = Errand("save_state", _save_one)

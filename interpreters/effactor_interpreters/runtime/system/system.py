@@ -25,6 +25,7 @@ from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTION
 from effactor_interpreters.runtime.system.registry import NAMELESS, Registry
 from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+from effactor_interpreters.runtime.virtual.activation import Activations
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -116,7 +117,20 @@ class System(Registry):
         self._renames = renames
         if renames is not None:
             _ = self.values  # which checks them
-        self.store = None if store is None else self.database("ActorSystem", "store", store)
+        self.late_store: str | None = None  # of a simulation: it is opened at its first use
+        if store is not None:
+            self.store = self.database("ActorSystem", "store", store)
+
+    @cached_property
+    def store(self) -> Database | None:
+        """Where persistent actors that start now keep their states."""
+        path = self.late_store
+        return None if path is None else self.database("ActorSystem", "store", path)
+
+    @cached_property
+    def activations(self) -> Activations:
+        """Its virtual actors."""
+        return Activations(self)
 
     @cached_property
     def values(self) -> Values:

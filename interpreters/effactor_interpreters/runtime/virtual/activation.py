@@ -9,14 +9,15 @@ time, and no message is lost between two.
 from __future__ import annotations
 
 from asyncio import CancelledError
-from contextvars import copy_context
+from contextvars import Context
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final, final
+from inspect import signature
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor._quoting import quoted
 from effactor.actors._mailboxes import FifoInbox, Full
 from effactor.actors._spawn_options import props
-from effactor.actors._virtual import VirtualId, name_of
+from effactor.actors._virtual import Address, VirtualId, kind_of, name_of
 from effactor.errors import ActiveElsewhere, ActorStopped, MailboxFull
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
@@ -35,7 +36,6 @@ from effactor_interpreters.runtime.scheduling.states import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
-    from contextvars import Context
 
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import MessageKind
@@ -46,6 +46,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 
+Kind: TypeAlias = "type[Actor[Any]]"
+Factory: TypeAlias = "Callable[[], Actor[Any]]"
 
 _IN_VAIN: Final = 100
 """Incarnations in a row that may stop before they handle the same message."""
@@ -62,7 +64,7 @@ class Activation:
 
     _activations: Activations
     name: VirtualId  # its class and id
-    kind: Callable[[], Actor[Any]]  # its class, or what makes it
+    kind: Kind
     how: Props  # how its next incarnation is run
     cell: ConfiguredCell = field(init=False)  # the latest incarnation
     _pending: list[MessageEnvelope] = field(default_factory=list[MessageEnvelope])  # for the next
@@ -265,6 +267,17 @@ class Activation:
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
 
 
+def check_factory(where: str, cls: Kind, factory: Factory) -> None:
+    """Refuse a factory that cannot be called without arguments."""
+    try:
+        signature(factory).bind()
+    except TypeError as error:
+        raise TypeError(
+            f"{where}: cannot create {cls.__name__}: {error}; give its arguments once, as in "
+            f"actors=[partial({cls.__name__}, ...)] of VirtualActorRegistry or Durable"
+        ) from None
+
+
 def forward(cell: Any, envelope: MessageEnvelope) -> None:
     """Give an incarnation, or what stands for one elsewhere, what another one has refused."""
     reply = envelope.reply
@@ -287,24 +300,41 @@ def forward(cell: Any, envelope: MessageEnvelope) -> None:
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Activations:
-    """The active virtual actors of one registry."""
+    """The active virtual actors of one system. Its registry, if it has one, gives the settings."""
 
-    __slots__ = ("_context", "_idle", "_kinds", "active", "callbacks", "store", "system")
+    system: System
+    store: RegistryStore | None = None
+    idle: AfterIdle | None = None  # the stop policy of classes that have none
+    # Not that of the first sender, which is none of the other actors' business.
+    context: Context = field(default_factory=Context)
+    active: dict[VirtualId, Activation] = field(default_factory=dict[VirtualId, Activation])
+    # Told when one has left memory.
+    callbacks: dict[object, Callable[[VirtualId], object]] = field(default_factory=dict[object, Any])
+    kinds: dict[str, Kind] = field(default_factory=dict[str, Any])  # by what paths call them
+    factories: dict[Kind, Factory] = field(default_factory=dict[Any, Any])  # of `actors=`
 
-    def __init__(self, system: System, store: RegistryStore | None, idle: AfterIdle | None) -> None:
-        self.system: System = system
-        self.store: RegistryStore | None = store
-        self.active: dict[VirtualId, Activation] = {}  # in the order they began
-        # Told when one has left memory.
-        self.callbacks: dict[object, Callable[[VirtualId], object]] = {}
-        self._idle: AfterIdle | None = idle  # the stop policy of classes that have none
-        self._context: Context = copy_context()
-        self._kinds: dict[str, type[Actor[Any]]] = {}  # the classes, by what names call them
-        if store is not None:
-            store.serve(system.public)
+    def learn(self, where: str, cls: Kind, factory: Factory | None = None) -> Kind:
+        """Return the class to use for *cls*: itself, or a subclass in `actors=` with its name."""
+        kind = kind_of(cls)
+        known = self.kinds.get(kind)
+        is_same = known is cls or (known in self.factories and issubclass(known, cls))
+        if known is not None and is_same and factory is None:
+            return known
+        # A class of the same name was defined anew, as in a notebook.
+        if known is not None and known.__qualname__ != cls.__qualname__:
+            raise TypeError(
+                f"{where}: {known.__name__} and {cls.__name__} have the same persistent name "
+                f"{kind!r}, so they would share their states; give one of them another"
+            )
+        check_factory(where, cls, factory or cls)
+        self.kinds[kind] = cls
+        if factory is not None:
+            self.factories[cls] = factory
+        return cls
 
-    def look(self, where: str, cls: type[Actor[Any]], id_: str, how: SpawnOptions) -> Activation:
+    def look(self, where: str, cls: Kind, id_: str, how: SpawnOptions) -> Activation:
         """Return the activation of a class and an id, which is running if there was one.
 
         *how* are keywords of `spawn`, for its next incarnation.
@@ -314,9 +344,8 @@ class Activations:
         if activation is None:
             self.system.bind()
             check_here(self.system, where)
-            self._kinds[name.kind] = cls
-            return Activation(self, name, cls, props(where, how))
-        if activation.kind is not cls:
+            return Activation(self, name, self.learn(where, cls), props(where, how))
+        if activation.kind is not cls and activation.kind is not self.learn(where, cls):
             raise TypeError(
                 f"{where}: {name} is already active with another class of the same name; "
                 f"deactivate the actor first, or rename the class {cls.__name__}"
@@ -325,14 +354,25 @@ class Activations:
             activation.how = props(where, how)
         return activation
 
-    def at(self, path: str) -> ConfiguredCell | None:
-        """Return the actor of a path, started if need be; None if its class was never used here."""
+    def at(self, path: str, bound: object = None) -> Cell | None:
+        """Return the actor of a path, started if need be; None if its class is not known.
+
+        *bound* is the binding of the ref that has the path.
+        """
+        system = self.system
+        if type(bound) is Address:
+            if bound.home not in {None, system}:
+                raise RuntimeError(
+                    f"{path} belongs to the system {bound.home.name!r}, but the program runs in "
+                    f"{system.name!r}; run it there, or write virtual({bound.cls.__name__}, ...)"
+                )
+            return self.look("virtual", bound.cls, VirtualId.at(path).id, bound.how).running()
         try:
             name = VirtualId.at(path)
-        except ValueError:
-            return None
-        kind = self._kinds.get(name.kind)
-        return None if kind is None else self.look("ask", kind, name.id, {}).running()
+            kind = self.kinds[name.kind]
+        except (ValueError, KeyError):
+            return system.cells.get(path)  # a child of a virtual actor, perhaps
+        return self.look("ask", kind, name.id, {}).running()
 
     # ------------------------------------------------------------ what activations ask and tell
 
@@ -344,7 +384,8 @@ class Activations:
         # A copy of its own: the props with which cells are plain are recognised by identity.
         how = replace(activation.how)
         name, create = activation.name.path.removeprefix("/"), self.system.create
-        cell: Any = self._context.copy().run(create, None, activation.kind, name, how)
+        factory = self.factories.get(activation.kind, activation.kind)
+        cell: Any = self.context.copy().run(create, None, factory, name, how)
         assert isinstance(cell, ConfiguredCell)
         configuration = cell.configuration_made
         if inbox_at_server(cell) is not None:
@@ -358,8 +399,8 @@ class Activations:
             # Messages must be in one place, even in a world where they would be under way.
             configuration.inbox = FifoInbox(None, "block")
             cell.configure(configuration)
-        if self._idle is not None and configuration.policy is None:
-            configuration.policy = policy_of(cell, self._idle)
+        if self.idle is not None and configuration.policy is None:
+            configuration.policy = policy_of(cell, self.idle)
             if not cell.starting:
                 cell.ready_for_mail()
         if self.store is not None:

@@ -3,24 +3,46 @@
 from __future__ import annotations
 
 import inspect
-from typing import TYPE_CHECKING, Any, final
+from collections.abc import Callable, Iterable, Mapping
+from contextvars import copy_context
+from typing import TYPE_CHECKING, Any, TypeAlias, final
 
 from effactor._arguments import check_type, number
 from effactor._quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._stopping import AfterIdle
 from effactor.actors._virtual import RegistryStore, VirtualId, name_of
 from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.activation import Activations
 from effactor_interpreters.runtime.virtual.sending import Messages
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
+
+Actors: TypeAlias = (
+    Iterable[Callable[[], Actor[Any]] | type[Actor[Any]]]
+    | Mapping[type[Actor[Any]], Callable[[], Actor[Any]]]
+)
+"""Classes of virtual actors, or `partial` objects of them; or a function for each class."""
+
+
+def register(system: ActorSystem, where: str, actors: Actors) -> None:
+    """Check the argument `actors`, and let a system know these classes and their factories."""
+    given: Any = actors
+    hint = "; write a list" if callable(given) else ""
+    check_type(where, "actors", given, Iterable, "a list or a mapping", hint)
+    is_mapping = isinstance(actors, Mapping)
+    for each in given:
+        cls, factory = (each, given[each]) if is_mapping else (getattr(each, "func", each), each)
+        if not (isinstance(cls, type) and issubclass(cls, Actor) and callable(factory)):
+            raise TypeError(
+                f"{where}: actors must be like [Card], [partial(Card, gateway)] or "
+                f"{{Card: lambda: Card(gateway)}}, got {quoted(each)}"
+                + (f": {quoted(factory)}" if is_mapping else "")
+            )
+        system_of(system).activations.learn(where, cls, factory)
 
 
 @final
@@ -36,8 +58,9 @@ class VirtualActorRegistry(Messages):
     next message tries again. A crash of the process loses the mailbox, as for other actors.
 
     The path of an actor is `/virtual/<class with its module>/<id>`, so `self_ref.name` is the id.
+    A persistent class has its persistent name there, in place of its module and its own name.
     In the path, `%` and `/` are written `%25` and `%2F`; `VirtualId.at(path)` decodes them. A ref
-    belongs to one instance. To reach later instances too, send messages through the registry.
+    belongs to one instance. To reach later instances too, use the registry or `virtual`.
 
     The actors get the context variables of the code that created the registry. A system has only
     one registry, which `VirtualActorRegistry.of(system)` returns.
@@ -46,6 +69,9 @@ class VirtualActorRegistry(Messages):
         system: The actor system. Its shutdown runs `on_stopped` of each actor.
         store: Stores the ids of active actors outside of this process; None for no store. Errors of
             the store are logged, and do not delay messages.
+        actors: The classes that the system must know: those whose constructor has arguments, and
+            those whose refs come from a store or another process. A list of classes or `partial`
+            objects, `[Cart, partial(Card, gateway)]`, or a mapping `{Card: lambda: Card(gateway)}`.
         idle_seconds: Seconds without messages after which an actor stops, if its class has no stop
             policy; None for never.
 
@@ -58,6 +84,7 @@ class VirtualActorRegistry(Messages):
         system: ActorSystem,
         store: RegistryStore | None = None,
         *,
+        actors: Actors = (),
         idle_seconds: float | None = None,
     ) -> None:
         check_type("VirtualActorRegistry", "system", system, ActorSystem, "an ActorSystem")
@@ -77,7 +104,17 @@ class VirtualActorRegistry(Messages):
                 f"VirtualActorRegistry: {quoted(system)} already has a registry, and a system can "
                 "have only one; get it with VirtualActorRegistry.of(system)"
             )
-        super().__init__(Activations(system_of(system), store, idle))
+        register(system, "VirtualActorRegistry", actors)
+        activations = system_of(system).activations
+        if store is not None:
+            if activations.active:
+                raise RuntimeError(
+                    "VirtualActorRegistry: virtual actors are already active, and the store would "
+                    "not know them; create the registry before the first message"
+                )
+            store.serve(system)
+        activations.store, activations.idle, activations.context = store, idle, copy_context()
+        super().__init__(activations)
         system_of(system).virtual_actors = self
 
     @staticmethod
@@ -85,10 +122,12 @@ class VirtualActorRegistry(Messages):
         """Return the registry of a system.
 
         Raises:
-            LookupError: If the system has none.
+            LookupError: If the system has none, and knows no class of virtual actors.
         """
         check_type("VirtualActorRegistry.of", "system", system, ActorSystem, "an ActorSystem")
         registry = system_of(system).virtual_actors
+        if registry is None and system_of(system).activations.kinds:
+            return VirtualActorRegistry(system)
         if registry is None:
             raise LookupError(
                 f"VirtualActorRegistry.of: {quoted(system)} has no registry yet; create one with "

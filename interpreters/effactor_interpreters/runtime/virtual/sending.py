@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING, Any, overload
 
 from effactor._arguments import count, waiting_time
 from effactor.actors import _envelope
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import SpawnOptions, props
-from effactor.actors._virtual import name_of
+from effactor.actors._virtual import Address, name_of
 from effactor.programs._operation import check_options
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._sending import free_ask, free_tell
 from effactor.programs._typevars import E, M, R, T
-from effactor_interpreters.runtime.messages.addresses import Address
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream, stream_to
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
     from effactor.actors._message import Query
-    from effactor.actors._ref import ActorRef, ReplyIterator
+    from effactor.actors._ref import ReplyIterator
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
     from effactor.programs._replies import Replies
@@ -182,7 +182,7 @@ class Messages:
             A program that returns the reply, and fails as `effactor.free_ask` does. The actor is
             found or started when the program runs.
         """
-        ref = self._address("free_ask", cls, id, message, how)
+        ref = self._address("free_ask", cls, id, how)
         return free_ask(ref, message, timeout=timeout, options=options)
 
     @overload
@@ -211,7 +211,7 @@ class Messages:
         Returns:
             A program that returns the `Replies`, as `effactor.programs.free_ask_stream` does.
         """
-        ref = self._address("free_ask_stream", cls, id, message, how)
+        ref = self._address("free_ask_stream", cls, id, how)
         return free_ask_stream(ref, message, timeout=timeout, credits=credits, options=options)
 
     def free_tell(
@@ -230,12 +230,10 @@ class Messages:
         Returns:
             A program that ends once the message is sent.
         """
-        ref = self._address("free_tell", cls, id, message, how)
+        ref = self._address("free_tell", cls, id, how)
         return free_tell(ref, message, options=options)
 
-    def _address(
-        self, where: str, cls: Any, id_: str, message: Any, how: SpawnOptions
-    ) -> ActorRef[Any]:
-        name = name_of(where, cls, id_)
+    def _address(self, where: str, cls: Any, id_: str, how: SpawnOptions) -> ActorRef[Any]:
+        path = name_of(where, cls, id_).path
         props(where, how)
-        return Address(self._activations, where, cls, name, message, how).ref()
+        return ActorRef(path, None, Address(path, cls, how, self._activations.system))

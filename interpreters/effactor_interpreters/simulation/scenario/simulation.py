@@ -81,7 +81,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         self.system: ActorSystem = ActorSystem("sim", world=world)
         self._system = world.system = system_of(self.system)
         self._system.enter()
-        self._system.log = _LOG
+        self._system.log, self._system.late_store = _LOG, "sim.db"
         self._system.table = operations_of(world)
 
     @override
