@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from typing_extensions import override
@@ -118,17 +119,15 @@ def kind_of(cls: type[Actor[Any]]) -> str:
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Address(Unbound):
-    """The binding of a ref to a virtual actor: the class, which a path alone does not give.
+    """The binding of a ref to a virtual actor: it has the class, which a path does not give."""
 
-    In the programs of a registry it also has the options of the start, and the registry's system.
-    """
-
-    __slots__ = ("cls", "home", "how")
-
-    def __init__(self, path: str, cls: type[Actor[Any]], how: SpawnOptions, home: Any) -> None:
-        super().__init__(path)
-        self.cls, self.how, self.home = cls, how, home
+    path: str
+    cls: type[Actor[Any]]
+    where: str  # the function that made it, for errors
+    how: SpawnOptions  # for the start of the actor
+    home: Any = None  # the system of the registry that made it
 
 
 def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the field's word
@@ -153,7 +152,7 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the fi
         (True, 'ada')
     """
     path = name_of("virtual", cls, id).path
-    return ActorRef(path, None, Address(path, cls, {}, None))
+    return ActorRef(path, None, Address(path, cls, "virtual", {}))
 
 
 def _is_class(given: object) -> bool:

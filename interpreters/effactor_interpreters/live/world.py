@@ -287,7 +287,7 @@ class LiveWorld:
 
     def database(self, path: str) -> Database:
         """Open the file."""
-        from effactor_interpreters.storage import database  # noqa: PLC0415 - few systems have one
+        from effactor_interpreters.storage import database
 
         return database.Database(path)
 

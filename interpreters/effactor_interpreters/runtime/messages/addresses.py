@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._ref import ActorRef, binding_of
-from effactor.actors._virtual import ROOT
+from effactor.actors._virtual import ROOT, Address
 from effactor.errors import ActorStopped, HandlerFailed
 from effactor_interpreters.fibers.signals import OperationFailed
 from effactor_interpreters.runtime.messages.outcomes import is_declared
@@ -13,6 +13,8 @@ from effactor_interpreters.runtime.messages.outcomes import is_declared
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
+
+_NO_ASK: Final = object()
 
 
 def known_cell(system: System, ref: ActorRef[Any]) -> Cell | None:
@@ -26,27 +28,28 @@ def known_cell(system: System, ref: ActorRef[Any]) -> Cell | None:
     return system.find(ref)
 
 
-def receiver(system: System, ref: ActorRef[Any]) -> Cell | None:
-    """Find whom a message goes to: as `known_cell`, or a virtual actor, made if need be."""
-    if ref.incarnation is None and ref.path.startswith(ROOT):
-        return system.activations.at(ref.path, binding_of(ref))
-    return known_cell(system, ref)
+def receiver(system: System, ref: ActorRef[Any], *, asked: object = _NO_ASK) -> Cell | None:
+    """Find whom a message goes to: as `known_cell`, or a virtual actor, made if need be.
 
-
-def asked(system: System, ref: ActorRef[Any], message: object) -> Cell:
-    """Find the receiver of a program's ask, or fail the ask."""
+    If a program has *asked* a message, an error of the constructor is the failure of that ask.
+    """
+    if ref.incarnation is not None or not ref.path.startswith(ROOT):
+        return known_cell(system, ref)
+    bound = binding_of(ref)
+    if type(bound) is Address and bound.home not in {None, system}:
+        raise RuntimeError(
+            f"{bound.where}: {ref.path} belongs to the system {bound.home.name!r}, but the program "
+            f"runs in {system.name!r}; run it there, or write virtual({bound.cls.__name__}, ...)"
+        )
     try:
-        cell = receiver(system, ref)
+        return system.activations.at(ref.path, bound)
     except Exception as error:
-        if not ref.path.startswith(ROOT):
+        if asked is _NO_ASK:
             raise
-        if isinstance(error, ActorStopped) or is_declared(message, error):
+        if isinstance(error, ActorStopped) or is_declared(asked, error):
             raise OperationFailed(error) from None
         # As if `on_started` had raised it: whether it is the constructor is no matter.
-        raise OperationFailed(HandlerFailed(f"/{system.name}{ref.path}", message, error)) from None
-    if cell is None:
-        raise OperationFailed(system.nobody(ref, message))
-    return cell
+        raise OperationFailed(HandlerFailed(f"/{system.name}{ref.path}", asked, error)) from None
 
 
 def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
@@ -62,5 +65,3 @@ def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
             cell.tell_nowait(message)
     except Exception as error:
         system.dead_letter(message, f"/{system.name}{ref.path}", str(error))
-
-

@@ -37,7 +37,10 @@ UNDELIVERED: Final = "they did not reach the mailbox"
 UNSTORED: Final = "a persistent actor could not take them"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
-_WORTH_A_WARNING: Final[dict[type[AskFailed], str]] = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}
+_WORTH_A_WARNING: Final[dict[type[AskFailed], str]] = {
+    Unhandled: UNHANDLED,
+    HandlerFailed: UNSTORED,
+}
 
 
 @dataclass(frozen=True, slots=True)

@@ -70,7 +70,9 @@ def _save(name: str, version: int, state: str, reply: tuple[Any, ...], db: Conne
     return has_won
 
 
-def check(system: System, actor: Actor[Any], parent: Cell | None, path: str, *, alone: bool) -> None:
+def check(
+    system: System, actor: Actor[Any], parent: Cell | None, path: str, *, alone: bool
+) -> None:
     """Refuse an actor of a persistent class that could not find its state again."""
     kind = type(actor).__name__
     # A virtual actor's id may have the mark of generated names.

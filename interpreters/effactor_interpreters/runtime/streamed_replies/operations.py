@@ -12,7 +12,7 @@ from effactor.programs._replies import AskStream, CloseReplies, NextReply, Repli
 from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
-from effactor_interpreters.runtime.messages.addresses import asked
+from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.messages.replies import FiberWait
 from effactor_interpreters.runtime.scheduling.run import Run
@@ -32,7 +32,9 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     """Send the message; the stream ends with the program's scope."""
     owner = fiber.owner
     system, ref, message = owner.system, operation.ref, operation.message
-    cell = asked(system, ref, message)
+    cell = receiver(system, ref, asked=message)
+    if cell is None:
+        raise OperationFailed(system.nobody(ref, message))
     timeout = patience(system, operation.time_limit, "free_ask_stream")
     limit, outer = fiber.time_limit, limit_of(owner)
     if outer is not None:

@@ -32,7 +32,7 @@ from effactor_interpreters.runtime.lifecycle import instance, supervision, termi
 from effactor_interpreters.runtime.mailbox.open_mailbox import STASHING
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages import system_messages as messages
-from effactor_interpreters.runtime.messages.addresses import asked, known_cell, receiver
+from effactor_interpreters.runtime.messages.addresses import known_cell, receiver
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.scheduling.states import STOPPED
@@ -58,7 +58,9 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
     found: Any = binding_of(operation.ref)
     # The most frequent case of `receiver`, whose call is a tenth of an ask.
     known = type(found) is PlainCell and found.system is system
-    cell: Cell = found if known else asked(system, operation.ref, message)
+    cell: Cell | None = found if known else receiver(system, operation.ref, asked=message)
+    if cell is None:
+        raise OperationFailed(system.nobody(operation.ref, message))
     timeout, options = operation.time_limit, operation.options
     try:
         if (

@@ -135,7 +135,7 @@ class System(Registry):
     @cached_property
     def values(self) -> Values:
         """Encodes what this system stores."""
-        from effactor_interpreters.storage import values  # noqa: PLC0415 - few systems need it
+        from effactor_interpreters.storage import values
 
         return values.Values(self._renames)
 

@@ -311,7 +311,9 @@ class Activations:
     context: Context = field(default_factory=Context)
     active: dict[VirtualId, Activation] = field(default_factory=dict[VirtualId, Activation])
     # Told when one has left memory.
-    callbacks: dict[object, Callable[[VirtualId], object]] = field(default_factory=dict[object, Any])
+    callbacks: dict[object, Callable[[VirtualId], object]] = field(
+        default_factory=dict[object, Any]
+    )
     kinds: dict[str, Kind] = field(default_factory=dict[str, Any])  # by what paths call them
     factories: dict[Kind, Factory] = field(default_factory=dict[Any, Any])  # of `actors=`
 
@@ -359,19 +361,13 @@ class Activations:
 
         *bound* is the binding of the ref that has the path.
         """
-        system = self.system
         if type(bound) is Address:
-            if bound.home not in {None, system}:
-                raise RuntimeError(
-                    f"{path} belongs to the system {bound.home.name!r}, but the program runs in "
-                    f"{system.name!r}; run it there, or write virtual({bound.cls.__name__}, ...)"
-                )
-            return self.look("virtual", bound.cls, VirtualId.at(path).id, bound.how).running()
+            return self.look(bound.where, bound.cls, VirtualId.at(path).id, bound.how).running()
         try:
             name = VirtualId.at(path)
             kind = self.kinds[name.kind]
         except (ValueError, KeyError):
-            return system.cells.get(path)  # a child of a virtual actor, perhaps
+            return self.system.cells.get(path)  # a child of a virtual actor, perhaps
         return self.look("ask", kind, name.id, {}).running()
 
     # ------------------------------------------------------------ what activations ask and tell

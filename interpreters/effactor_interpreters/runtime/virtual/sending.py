@@ -236,4 +236,4 @@ class Messages:
     def _address(self, where: str, cls: Any, id_: str, how: SpawnOptions) -> ActorRef[Any]:
         path = name_of(where, cls, id_).path
         props(where, how)
-        return ActorRef(path, None, Address(path, cls, how, self._activations.system))
+        return ActorRef(path, None, Address(path, cls, where, how, self._activations.system))
