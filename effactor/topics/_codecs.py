@@ -25,7 +25,7 @@ from effactor.errors import Undecodable, Unencodable
 from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Mapping
 
 T = TypeVar("T")
 Plain = TypeVar("Plain")
@@ -309,6 +309,14 @@ class Codec:
     @override
     def __repr__(self) -> str:
         return f"Codec({', '.join(form.name for form in self._forms)})"
+
+
+def renamed(codec: Codec, encoded: Encoded, renames: Mapping[str, type[Any]]) -> Encoded:
+    """Replace a former name of a type that the codec declares by its present name."""
+    cls = renames.get(encoded.type_name.replace(":", "."))
+    names = {form.name: form.cls for form in codec._forms}  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+    present = [name for name in names if names[name] is cls and encoded.type_name not in names]
+    return Encoded(present[-1], encoded.data) if present else encoded
 
 
 def _needs_functions(kind: Any) -> str:

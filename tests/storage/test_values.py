@@ -20,7 +20,7 @@ from fractions import Fraction
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, Generic, NamedTuple, TypeVar
-from uuid import UUID, uuid4
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import attrs
@@ -33,10 +33,13 @@ from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
 from typing_extensions import override
 
-from effactor import ActorRef, errors
+from effactor import ActorRef, ActorSystem, errors
+from effactor._quoting import class_of
 from effactor.agents import TaskResult
 from effactor.errors import Undecodable, Unencodable
+from effactor.interpreters import MemoryBroker
 from effactor.programs import Died, FailedWith, Interrupted, Succeeded
+from effactor.topics import topic
 from effactor_interpreters.storage.values import Values, shown
 
 T = TypeVar("T")
@@ -99,10 +102,15 @@ class Coin:
     tags: tuple[str, ...] = attrs.Factory(tuple)
 
 
+@attrs.frozen(cache_hash=True, slots=False)
+class Note:
+    cents: int
+
+
 class User(pydantic.BaseModel, extra="allow"):
     name: str = pydantic.Field(alias="userName")
     seen: datetime | None = None
-    _token: str = "none"
+    _mood: str = "none"
 
     @pydantic.field_validator("name")
     @classmethod
@@ -163,11 +171,12 @@ keys = st.one_of(
     *(st.dates(), st.timedeltas(), st.uuids(), st.decimals(allow_nan=False), st.fractions()),
     *(st.datetimes(timezones=zones), st.times(timezones=zones), st.sampled_from(Right)),
 )
+wrappers: list[Any] = [Receipt, Box, Point, Grown, Success, Failure, Some]
 values = st.recursive(
     keys,
     lambda inner: st.one_of(
         *(st.lists(inner), st.tuples(inner, inner), st.dictionaries(keys | texts, inner)),
-        *(inner.map(cls) for cls in (Receipt, Box, Point, Grown, Success, Failure, Some)),
+        *(inner.map(cls) for cls in wrappers),
     ),
     max_leaves=6,
 )
@@ -185,7 +194,7 @@ def test_a_value_comes_back_the_same(value: object) -> None:
     [
         [float("inf"), -0.0, complex(1, float("-inf")), bytearray(b"a"), range(1, 9, 2)],
         [{"$tuple": [1]}, {"\ud83d\ude00": "\ud83d\ude00\\n"}, {1}, frozenset({(1, 2)})],
-        [deque([1], 3), OrderedDict(b=1, a=2), Counter("aab"), Path("a/b"), Nothing],
+        [deque([1], 3), OrderedDict[str, int](b=1, a=2), Counter("aab"), Path("a/b"), Nothing],
         [Color.RED, Right(0), Right(3), Right(8), Right(9), Box[int](1), Coin(5)],
         [Numbers([1]), TaskResult("a", 1), ActorRef[Any].at("/a"), Interrupted()],
     ],
@@ -212,12 +221,15 @@ def test_attributes_beside_the_fields_are_kept_but_no_caches() -> None:
     assert vars(again(derived)) == {"net": 2, "gross": 4}
     assert vars(again(Box.Lid())) == {}
     assert again({Coin("a")}) == {Coin("a")}
+    assert again({Note(1)}) == {Note(1)}
 
 
 def test_a_pydantic_model_comes_back_without_its_validators() -> None:
     user = User.model_validate({"userName": "ada", "age": 3})
-    user._token = "t"  # pyright: ignore[reportPrivateUsage]  # noqa: S105
+    user._mood = "t"  # pyright: ignore[reportPrivateUsage]
     assert (again(user), again(user).model_fields_set) == (user, {"name", "age"})
+    older = VALUES.dumps(user).replace('{"_mood":"t"}', "{}")
+    assert VALUES.loads(older)._mood == "none"
     dated = User.model_validate({"userName": "a", "seen": "2026-01-01T00:00:00+01:00"})
     assert again([dated, Page[int](total=1)]) == [dated, Page[int](total=1)]
 
@@ -266,6 +278,13 @@ def test_an_exception_is_stored_without_the_parts_that_cannot_be() -> None:
     assert (isinstance(wordy, Wordy), str(wordy)) == (True, "locked: False")
 
 
+def test_a_cause_from_another_library_is_only_text() -> None:
+    error = Declined("x")
+    error.__cause__ = httpx.ConnectError("refused")
+    assert "httpx" not in VALUES.dumps(error)
+    assert str(again(error).__cause__) == "ConnectError: refused"
+
+
 def local() -> object:
     @dataclass
     class Local:
@@ -294,7 +313,7 @@ def deep(levels: int) -> object:
         (lambda: Text("a"), "convert the Text"),
         (lambda: defaultdict[str, int](int), "convert the defaultdict"),
         (Row, "a store holds only"),
-        (local, "not found as .*Local; define it at the top of a module"),
+        (local, "Local is not found in .*; define it at top level"),
         (cycle, "contains itself"),
         (lambda: deep(5000), "over 100 levels"),
         (lambda: "é" * 2**19, "1048578 bytes, over 1 MiB"),
@@ -344,11 +363,11 @@ def test_reading_loads_no_lazy_module(monkeypatch: pytest.MonkeyPatch, tmp_path:
 
 @pytest.mark.parametrize("new", [Grown(5), Page(total=5)])
 def test_a_class_may_be_renamed_and_get_fields_with_defaults(new: Any) -> None:
-    renamed = Values({f"{HERE}.Receipt": type(new), "later:Name": type(new)})
+    renamed = Values({f"{HERE}.Receipt": class_of(new), "later:Name": class_of(new)})
     assert renamed.loads(VALUES.dumps(Receipt(5))) == new
     assert renamed.digest(new) == VALUES.digest(Receipt(5))
-    assert renamed.name(type(new)) == "Receipt"
-    with pytest.raises(Unencodable, match="not found as"):
+    assert renamed.name(class_of(new)) == "Receipt"
+    with pytest.raises(Unencodable, match="Receipt is not found"):
         renamed.dumps(Receipt(5))
 
 
@@ -400,8 +419,10 @@ def test_a_script_and_its_module_agree_whatever_the_hash_seed(tmp_path: Path) ->
 PINNED: list[tuple[object, str, str]] = [
     (
         [None, True, 1, 1.5, "é", "\ud800", 2**64, float("nan")],
-        '[null,true,1,1.5,"é",{"$str":"\\\\ud800"},{"$int":"0x10000000000000000"},'
-        '{"$float":"nan"}]',
+        (
+            '[null,true,1,1.5,"é",{"$str":"\\\\ud800"},{"$int":"0x10000000000000000"},'
+            '{"$float":"nan"}]'
+        ),
         "904b42763badcab1",
     ),
     (
@@ -411,14 +432,18 @@ PINNED: list[tuple[object, str, str]] = [
     ),
     (
         [Receipt(5), Point(1), Color.RED, Right(3)],
-        '[{"$m:Receipt":{"total":5}},{"$m:Point":{"x":1,"y":0}},{"$m:Color":"RED"},'
-        '{"$m:Right":"READ|WRITE"}]',
+        (
+            '[{"$m:Receipt":{"total":5}},{"$m:Point":{"x":1,"y":0}},{"$m:Color":"RED"},'
+            '{"$m:Right":"READ|WRITE"}]'
+        ),
         "30ed45ac54d4eb2b",
     ),
     (
         [Coin(1), Page[int](total=1), Derived(1)],
-        '[{"$m:Coin":{"_cents":1,"tags":{"$tuple":[]}}},{"$m:Page":{"total":1,"tags":[],'
-        '".__pydantic_fields_set__":{"$set":["total"]}}},{"$m:Derived":{"net":1,".gross":2}}]',
+        (
+            '[{"$m:Coin":{"_cents":1,"tags":{"$tuple":[]}}},{"$m:Page":{"total":1,"tags":[],'
+            '".__pydantic_fields_set__":{"$set":["total"]}}},{"$m:Derived":{"net":1,".gross":2}}]'
+        ),
         "dfd218d85cdbe30d",
     ),
     (
@@ -433,8 +458,10 @@ PINNED: list[tuple[object, str, str]] = [
     ),
     (
         [Decimal("1.50"), UUID(int=1), Fraction(1, 3)],
-        '[{"$Decimal":"1.50"},{"$UUID":"00000000-0000-0000-0000-000000000001"},'
-        '{"$Fraction":[1,3]}]',
+        (
+            '[{"$Decimal":"1.50"},{"$UUID":"00000000-0000-0000-0000-000000000001"},'
+            '{"$Fraction":[1,3]}]'
+        ),
         "6c441605c77699c3",
     ),
     (
@@ -444,8 +471,10 @@ PINNED: list[tuple[object, str, str]] = [
     ),
     (
         FailedWith(errors.AskTimeout("/a", 1, 2.0)),
-        '{"$failed":{"$effactor:AskTimeout":{"args":["/a",1,2.0],"=target":0,"=message":1,'
-        '"=timeout":2}}}',
+        (
+            '{"$failed":{"$effactor:AskTimeout":{"args":["/a",1,2.0],"=target":0,"=message":1,'
+            '"=timeout":2}}}'
+        ),
         "85a11a6b62c63c42",
     ),
     (
@@ -455,8 +484,10 @@ PINNED: list[tuple[object, str, str]] = [
     ),
     (
         TaskResult("a", 1),
-        '{"$effactor.agents:TaskResult":{"task_id":"a","output":1,"error":null,'
-        '"status":{"$effactor.agents:TaskStatus":"COMPLETED"}}}',
+        (
+            '{"$effactor.agents:TaskResult":{"task_id":"a","output":1,"error":null,'
+            '"status":{"$effactor.agents:TaskStatus":"COMPLETED"}}}'
+        ),
         "e2ee4013ff551dab",
     ),
 ]
@@ -478,7 +509,7 @@ def test_a_digest_ignores_order_but_tells_values_apart() -> None:
 
 def test_a_digest_calls_no_eq_and_no_factory_that_varies() -> None:
     class Touchy:
-        __eq__ = __getattr__ = __repr__ = lambda *_: 1 / 0  # type: ignore[assignment]  # pyright: ignore[reportAssignmentType, reportUnknownLambdaType, reportUnknownVariableType]
+        __eq__ = __getattr__ = __repr__ = lambda *_: 1 / 0  # type: ignore[assignment, misc]  # pyright: ignore[reportAssignmentType, reportUnknownLambdaType, reportUnknownVariableType]
         __hash__ = object.__hash__
 
     assert VALUES.digest(Grown(1, Touchy())) == VALUES.digest(Grown(1, Touchy()))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
@@ -486,6 +517,8 @@ def test_a_digest_calls_no_eq_and_no_factory_that_varies() -> None:
     for factory in (date.today, lambda: date.today()):  # noqa: DTZ011, PLW0108
         dated = dataclasses.make_dataclass("Dated", [("day", date, field(default_factory=factory))])
         assert VALUES.digest(value := dated()) == VALUES.digest(plain(value.day))
+        outer = dataclasses.make_dataclass("Dated", [("day", Any, field(default_factory=dated))])
+        assert VALUES.digest(value := outer()) == VALUES.digest(plain(value.day))
 
 
 def raised(error: Exception) -> Exception:
@@ -537,3 +570,20 @@ def test_a_value_is_no_exit() -> None:
 )
 def test_a_stored_value_is_shown_without_its_classes(value: object, text: str) -> None:
     assert shown(VALUES.dumps(value).replace(HERE, "gone")) == text
+
+
+class Sale(NamedTuple):
+    total: int
+
+
+async def test_a_topic_reads_a_former_name_as_a_declared_type() -> None:
+    broker, renames = MemoryBroker(encode=True), {f"{HERE}.Receipt": Grown, f"{HERE}.Sale": Box}
+    async with (
+        ActorSystem("old", broker=broker) as old,
+        ActorSystem("new", broker=broker, renames=renames) as new,
+        new.messages(topic("sales", Grown)) as messages,
+    ):
+        await old.publish(topic("sales", Sale), Sale(1))  # `Box` is not declared
+        await old.publish(topic("sales", Receipt), Receipt(2))
+        assert await anext(aiter(messages)) == Grown(2)
+        assert "the codec has no type with this name" in str(new.dead_letters[0])

@@ -42,9 +42,8 @@ from fractions import Fraction
 from functools import cached_property, lru_cache, partial, reduce
 from hashlib import blake2b
 from importlib import import_module
-from operator import or_
 from pathlib import Path
-from types import FunctionType, GenericAlias, MemberDescriptorType, ModuleType, NoneType
+from types import FunctionType, MemberDescriptorType, ModuleType, NoneType
 from typing import Any, Final
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -65,15 +64,20 @@ from effactor.topics._codecs import why_not
 _LARGEST: Final = 1 << 20  # bytes
 _DEEPEST: Final = 100
 _GIVEN: Final = "__pydantic_fields_set__"
+_PRIVATE: Final = "__pydantic_private__"
+_HASH: Final = "_attrs_cached_hash"  # of `cache_hash=True`; it differs between processes
 _ESCAPE: Final = "unicode_escape"
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _KEY: Final = re.compile("(?![$])[^\ud800-\udfff]*")
 _FORMER: Final = re.compile(r"[\w.-]+[.:][\w.]+")
+_ATOMS: Final = frozenset({str, bool, float, NoneType, int})
 _SETS: Final = (set, frozenset)
+_COLLECTIONS: Final = frozenset({list, tuple, dict, Counter, *_SETS})
 _PUBLIC: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
 _OWN_FRAME: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurrent)(\.|$)")
-_NOT_STATE: Final = ("__orig_class__", "__suppress_context__", "_attrs_cached_hash")
+_NOT_STATE: Final = ("__orig_class__", "__suppress_context__", _HASH)
 _KINDS: Final = "builtins, dataclasses, named tuples, enums, pydantic or attrs models, exceptions"
+_OBJ: Final = vars(AttributeError)["obj"]  # any object of the user's, which nobody asked to store
 _SCRIPT: Final = type("Script", (), {"__module__": "__main__"})
 _json: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
@@ -91,8 +95,7 @@ def _clock(value: Any) -> Any:
     zone = value.tzinfo
     if type(zone).__name__ == "TzInfo":  # the fixed offsets that pydantic parses
         zone = timezone(zone.utcoffset(None))
-    is_exact = zone is None or (type(zone) is timezone and not zone.utcoffset(None).microseconds)
-    if is_exact and not value.fold and len(zone.__getinitargs__() if zone else ()) <= 1:
+    if not value.fold and repr(value.fromisoformat(value.isoformat()).tzinfo) == repr(zone):
         return value.isoformat()
     return [value.replace(tzinfo=None).isoformat(), zone, value.fold]
 
@@ -171,25 +174,26 @@ _FORMS: Final[dict[Any, tuple[str, Callable[[Any], Any], Callable[[Any], Any]]]]
 _READERS: Final = {f"${tag}": read for tag, _, read in _FORMS.values()}
 
 
+def _default(field: Any) -> tuple[Any, Any]:
+    """Return the default and the factory of a field of dataclasses, pydantic or attrs."""
+    factory = getattr(field, "default_factory", getattr(field.default, "factory", None))
+    is_unset = type(field.default).__module__.partition(".")[0] in {"attr", "pydantic_core"}
+    return MISSING if is_unset else field.default, None if factory is MISSING else factory
+
+
+def _filled(default: Any, factory: Any) -> Any:
+    return factory() if factory else default if default is MISSING else deepcopy(default)
+
+
 @lru_cache(maxsize=1024)
 def _declared(cls: Any) -> dict[str, tuple[Any, Any]] | None:
     """Return the default and the factory of each field; None if the class cannot be stored."""
     if hasattr(cls, "__pydantic_fields__"):
-        found = [(n, f) for n, f in cls.__pydantic_fields__.items() if not f.init_var]
-        unset = sys.modules["pydantic_core"].PydanticUndefined
-        return {
-            n: (MISSING if f.default is unset else f.default, f.default_factory) for n, f in found
-        }
-    if dataclasses.is_dataclass(cls):
-        found = [(f, f.default_factory) for f in dataclasses.fields(cls)]
-        return {f.name: (f.default, None if make is MISSING else make) for f, make in found}
-    if hasattr(cls, "__attrs_attrs__"):
-        found, unset = (
-            [(f.name, f.default) for f in cls.__attrs_attrs__],
-            sys.modules["attr"].NOTHING,
-        )
-        return {n: (MISSING if d is unset else d, getattr(d, "factory", None)) for n, d in found}
-    if issubclass(cls, tuple) and hasattr(cls, "_field_defaults"):
+        return {n: _default(f) for n, f in cls.__pydantic_fields__.items() if not f.init_var}
+    if hasattr(cls, "__attrs_attrs__") or hasattr(cls, "__dataclass_fields__"):
+        found = cls.__attrs_attrs__ if hasattr(cls, "__attrs_attrs__") else dataclasses.fields(cls)
+        return {each.name: _default(each) for each in found}
+    if tuple in cls.__mro__ and hasattr(cls, "_field_defaults"):
         return {name: (cls._field_defaults.get(name, MISSING), None) for name in cls._fields}
     return {} if issubclass(cls, BaseException) else None
 
@@ -197,8 +201,13 @@ def _declared(cls: Any) -> dict[str, tuple[Any, Any]] | None:
 @lru_cache(maxsize=1024)
 def _slots(cls: Any) -> dict[str, Any]:
     """Return the attributes that are not in `__dict__`: slots, and those such as `errno`."""
-    found = {name: each for base in cls.__mro__[::-1] for name, each in vars(base).items()}
+    found = {name: each for base in cls.__mro__[::-1] for name, each in base.__dict__.items()}
     return {name: each for name, each in found.items() if type(each) is MemberDescriptorType}
+
+
+def _base(cls: Any) -> Any:
+    """Return the builtin class that allocates the instances."""
+    return cls if cls.__module__ == "builtins" else _base(cls.__base__)
 
 
 def _attributes(value: Any) -> dict[str, Any]:
@@ -208,7 +217,7 @@ def _attributes(value: Any) -> dict[str, Any]:
         each = getattr(value, name, MISSING)
         # An OSError whose `filename` was set to None has another text than one that never had it.
         is_optional = slot.__objclass__.__module__ in {"builtins", "pydantic.main"}
-        if each is not MISSING and not (each is None and is_optional):
+        if each is not MISSING and not (each is None and is_optional) and slot is not _OBJ:
             found[name] = each
     if found.get(_GIVEN) == set(_declared(cls) or ()):
         del found[_GIVEN]
@@ -218,36 +227,46 @@ def _attributes(value: Any) -> dict[str, Any]:
 
 def _made(cls: Any, state: dict[str, Any]) -> Any:
     """Make an object from its state, without its constructor."""
-    declared, base = _declared(cls), cls
-    while base.__module__ != "builtins":
-        base = base.__base__
+    declared, base, slots = _declared(cls), _base(cls), _slots(cls)
     is_error = issubclass(base, BaseException)
     if declared is None or not (is_error or base in (object, tuple)):
         raise TypeError(f"a store holds only {_KINDS}")
+    if base is object and state.keys() == declared.keys() and hasattr(cls, "__dataclass_fields__"):
+        return _with(object.__new__(cls), state, slots)  # the usual case, in a third of the time
     args, text = (_list(state.pop("args")), state.pop("!text", None)) if is_error else ([], None)
     given = {n.lstrip(".="): args[v] if n[0] == "=" else v for n, v in state.items()}
-    for name in (name for name in state if name[0] not in ".=" and name not in declared):
-        raise TypeError(f"{cls.__name__} has no field {name!r} any more; keep it, with a default")
-    # What the constructors of pydantic and attrs would set.
-    implied = {_GIVEN: state.keys() & declared, "__pydantic_extra__": None}
-    implied |= {"__pydantic_private__": None, "_attrs_cached_hash": None}
-    given = {n: v for n, v in implied.items() if n in _slots(cls)} | given
+    if removed := [name for name in state if name[0] not in ".=" and name not in declared]:
+        raise TypeError(f"{cls.__name__} has no field {removed[0]!r} any more; keep it")
     for name in (name for name in declared if name not in given):
-        default, factory = declared[name]
-        if default is MISSING and factory is None:
+        given[name] = _filled(*declared[name])
+        if given[name] is MISSING:
             raise TypeError(f"give the new field {name!r} of {cls.__name__} a default")
-        given[name] = deepcopy(default) if factory is None else factory()
+    if "__pydantic_extra__" in slots:  # what the constructor of a model sets
+        given.setdefault("__pydantic_extra__", None)
+        private = {n: _filled(*_default(a)) for n, a in cls.__private_attributes__.items()}
+        known = {n: v for n, v in private.items() if v is not MISSING} | given.get(_PRIVATE, {})
+        given[_PRIVATE] = known if private else None
+    if _GIVEN in slots:
+        given.setdefault(_GIVEN, state.keys() & declared)
+    if _HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ()):
+        given[_HASH] = None
     if text is not None:  # only a class can have another `__str__`
-        cls = type(cls)(cls.__name__, (cls,), {"__str__": lambda _: str(text), "_stored_as": cls})
+        body = {"__str__": staticmethod(partial(str, text)), "_stored_as": cls}
+        cls = class_of(cls)(cls.__name__, (cls,), body)
     first: list[Any] = [[given.pop(name) for name in declared]] if base is tuple else []
-    if issubclass(base, BaseExceptionGroup):
+    if BaseExceptionGroup in base.__mro__:
         first = [given.pop("message"), _list(given.pop("exceptions"))]
-    made = base.__new__(cls, *first)
+    made: Any = _base(cls).__new__(cls, *first)
     if is_error:
         BaseException.__init__(made, *args)
-    for name, each in given.items():
-        if name in _slots(cls) and each is not MISSING:
-            _slots(cls)[name].__set__(made, each)
+    return _with(made, given, slots)
+
+
+def _with(made: object, attributes: dict[str, Any], slots: dict[str, Any]) -> Any:
+    """Set attributes, past any `__setattr__` and property."""
+    for name, each in attributes.items():
+        if name in slots and each is not MISSING:
+            slots[name].__set__(made, each)
         elif name == "__cause__":
             vars(BaseException)[name].__set__(made, each)
         elif each is not MISSING:
@@ -261,7 +280,8 @@ def _loaded(name: str) -> Any:
     if _PUBLIC.fullmatch(module) and path in getattr(import_module(module), "__all__", ()):
         getattr(sys.modules[module], path)  # public names load at their first use
     script = ["__main__"] if module == module_of(_SCRIPT) else []
-    for found in map(sys.modules.get, [*script, module or "builtins"]):
+    for home in (*script, module or "builtins"):
+        found: Any = sys.modules.get(home)
         for part in path.split("."):
             # Neither `getattr` nor `vars`: a lazy module would load.
             is_scope = issubclass(type(found), type | ModuleType)
@@ -271,19 +291,22 @@ def _loaded(name: str) -> Any:
     return None
 
 
+@lru_cache(maxsize=1024)
 def _origin(cls: Any) -> Any:
     """Return the class that is stored for one that pydantic or `_made` derived, as `Box[int]`."""
-    generic = getattr(cls, "__pydantic_generic_metadata__", {})
-    return generic.get("origin") or vars(cls).get("_stored_as", cls)
+    generic: Any = getattr(cls, "__pydantic_generic_metadata__", {})
+    return generic.get("origin") or cls.__dict__.get("_stored_as", cls)
 
 
 def _is_constant(factory: Any) -> bool:
     """Return whether a factory is such as `list` or `lambda: [1]`, and not such as `date.today`."""
-    if type(factory) is not FunctionType:
-        return isinstance(factory, type | GenericAlias)
-    known = vars(builtins) | factory.__globals__
-    names = factory.__code__.co_names
-    return not factory.__closure__ and all(isinstance(known.get(n), type) for n in names)
+    if type(factory) is FunctionType:
+        known, names = vars(builtins) | factory.__globals__, factory.__code__.co_names
+        return not factory.__closure__ and all(_is_constant(known.get(name)) for name in names)
+    cls = getattr(factory, "__origin__", factory)
+    if isinstance(cls, type) and (declared := _declared(cls)) is not None:
+        return all(inner is None or _is_constant(inner) for _, inner in declared.values())
+    return cls is list or cls in _FORMS
 
 
 def _where_raised(error: BaseException) -> list[str]:
@@ -302,10 +325,11 @@ class Values:
         check_type("ActorSystem", "renames", renames, Mapping | None, example)
         self.renames: dict[str, type[Any]] = {}
         for former, cls in (renames or {}).items():
-            if not (isinstance(cls, type) and _FORMER.fullmatch(str(former))):
+            if not (issubclass(class_of(cls), type) and _FORMER.fullmatch(str(former))):
                 raise TypeError(f"ActorSystem: renames must be {example}, got {quoted(renames)}")
             self.renames[former.replace(":", ".")] = cls
         self._names = {cls: old.rpartition(".")[2] for old, cls in reversed(self.renames.items())}
+        self._classes: dict[str, Any] = {}
         self._decode = json.JSONDecoder(object_hook=self._read).decode
         self._defaults = lru_cache(maxsize=1024)(self._canonical_defaults)
 
@@ -337,14 +361,13 @@ class Values:
             what = error_text(content) if isinstance(content, BaseException) else quoted(content)
             reason = f"{error.reason}. The effect of the step has happened"
             stored = Unencodable(Omitted(what), reason)
-            return self.dumps(
-                Died(stored.with_traceback(getattr(defect, "__traceback__", None))), stored
-            )
+            stored.__traceback__ = defect.__traceback__ if isinstance(defect, Exception) else None
+            return self.dumps(Died(stored), stored)
 
     def loads_exit(self, text: str) -> Exit[Any, Any]:
         """Decode an exit, or raise `Undecodable`."""
-        outcome = self.loads(text)
-        if not isinstance(outcome, (Succeeded, FailedWith, Died, Interrupted)):
+        outcome: Exit[Any, Any] = self.loads(text)
+        if class_of(outcome) not in (Succeeded, FailedWith, Died, Interrupted):
             raise Undecodable("stored exit", text.encode(errors="replace"), "it is not an exit")
         return outcome
 
@@ -353,7 +376,7 @@ class Values:
         text = self._canonical(value, ()).encode(errors="replace")
         return blake2b(text, digest_size=8).hexdigest()
 
-    def name(self, cls: type[Any]) -> str:
+    def name(self, cls: Any) -> str:
         """Return the name of a class in keys: without its module, and as before any rename."""
         return self._names.get(cls := _origin(cls), cls.__name__)
 
@@ -402,14 +425,18 @@ class Values:
             except Exception:
                 return {"$omitted": quoted(part)}
 
-        if error.__cause__ is not None:
-            state[".__cause__"] = error.__cause__
+        if (cause := error.__cause__) is not None:
+            # A library may import another one late, as httpx does httpcore. Then the next process
+            # has not loaded the class of the cause, and a run must not be stuck for that.
+            packages = {type(each).__module__.partition(".")[0] for each in (error, cause)}
+            is_foreign = len(packages - {"builtins", "effactor"}) > 1
+            state[".__cause__"] = Omitted(error_text(cause)) if is_foreign else cause
         if error is defect and (notes := _where_raised(error)):
             state[".__notes__"] = [*state.get(".__notes__", ()), *notes]
         data: dict[str, Any] = {"args": [*map(kept, error.args)]}
         places = {id(each): index for index, each in enumerate(error.args)}
         for name, each in state.items():
-            if name == ".exceptions" and isinstance(error, BaseExceptionGroup):
+            if name == ".exceptions" and issubclass(class_of(error), BaseExceptionGroup):
                 data[name] = [*map(kept, each)]
             elif name[0] == "." and id(each) in places:
                 data[f"={name[1:]}"] = places[id(each)]
@@ -426,13 +453,16 @@ class Values:
         homes = [module_of(cls := _origin(cls))]
         if cls.__module__.partition(".")[0] in {"effactor", "effactor_interpreters"}:
             homes = ["effactor", homes[0].partition("._")[0], "effactor.interpreters", *homes]
-        for name in (f"{home}:{cls.__qualname__}".removeprefix("builtins:") for home in homes):
+        for home in homes:
+            name = f"{home}:{cls.__qualname__}".removeprefix("builtins:")
             if self._class(name) is cls:
                 return f"${name}"
-        raise TypeError(f"its class is not found as {name}; define it at the top of a module, once")
+        raise TypeError(f"{cls.__qualname__} is not found in {homes[-1]}; define it at top level")
 
     def _class(self, name: str) -> Any:
-        return self.renames.get(name.replace(":", ".")) or _loaded(name)
+        """Look for a class anew, because a notebook may define it again, and remember it."""
+        self._classes[name] = self.renames.get(name.replace(":", ".")) or _loaded(name)
+        return self._classes[name]
 
     def _read(self, data: dict[str, Any]) -> Any:
         """Decode a JSON object, whose parts are decoded."""
@@ -440,7 +470,7 @@ class Values:
             return data
         if tag in _READERS:
             return _READERS[tag](data[tag])
-        if (cls := self._class(tag[1:])) is None:
+        if (cls := self._classes.get(tag[1:]) or self._class(tag[1:])) is None:
             way = f"import its module, or add ActorSystem(renames={{{tag[1:]!r}: NewClass}})"
             raise LookupError(f"no class {tag[1:]} is loaded; {way}")
         return _from_member(cls, data[tag]) if issubclass(cls, Enum) else _made(cls, data[tag])
@@ -448,30 +478,32 @@ class Values:
     def _canonical(self, value: Any, outer: tuple[int, ...]) -> str:
         """Write the text of which a digest is made."""
         cls = class_of(value)
-        if cls in (str, bool, float, NoneType, int):
+        if cls in _ATOMS:
             return hex(value) if cls is int else ascii(value + 0.0 if cls is float else value)
         if id(value) in outer or len(outer) > _DEEPEST:
             return "..."
-        write = partial(self._canonical, outer=(*outer, id(value)))
-        with suppress(Exception):  # of a property, or of a `__getattr__`
-            if cls in (list, tuple, dict, Counter, *_SETS):
-                items = [*map(write, value.items() if isinstance(value, dict) else value)]
-                return (
-                    f"{cls.__name__}({','.join(items if cls in (list, tuple) else sorted(items))})"
-                )
+        outer = (*outer, id(value))
+        try:
+            if cls in _COLLECTIONS:
+                items = value.items() if cls in (dict, Counter) else value
+                parts = [self._canonical(each, outer) for each in items]
+                parts = parts if cls in (list, tuple) else sorted(parts)
+                return f"{cls.__name__}({','.join(parts)})"
             if cls in _FORMS:
-                return f"{_FORMS[cls][0]}({write(_FORMS[cls][1](value))})"
+                return f"{_FORMS[cls][0]}({self._canonical(_FORMS[cls][1](value), outer)})"
             if isinstance(value, Enum):
                 return f"{self.name(cls)}.{_member(value)}"
-            if cls is partial:
-                return f"partial({write([value.func, value.args, value.keywords])})"
-            if isinstance(value, type):
-                return self.name(value)
             if (found := fields(value)) is not None:
-                parts = {f"{name}={write(each)}" for name, each in found} - self._defaults(cls)
-                return f"{self.name(cls)}({','.join(sorted(parts))})"
+                written = {f"{name}={self._canonical(each, outer)}" for name, each in found}
+                return f"{self.name(cls)}({','.join(sorted(written - self._defaults(cls)))})"
+            if cls is partial:
+                return (
+                    f"partial({self._canonical([value.func, value.args, value.keywords], outer)})"
+                )
             if callable(value):
-                return f"{value.__name__}()"
+                return self.name(value) if isinstance(value, type) else f"{value.__name__}()"
+        except Exception:  # noqa: S110 - of a property, or of a `__getattr__`
+            pass
         return f"<{self.name(cls)}>"
 
     def _canonical_defaults(self, cls: Any) -> set[str]:
@@ -490,14 +522,13 @@ def _member(value: Enum) -> str:
 
 
 def _from_member(cls: Any, name: str) -> Any:
-    if name in cls.__members__:
-        return cls.__members__[name]
-    if not issubclass(cls, Flag) or not re.search(r"\||^-?\d+$", name):
-        raise LookupError(f"{cls.__name__} has no member {name!r} any more; keep it, as an alias")
     members = cls.__members__
-    return cls(
-        reduce(or_, (members[n].value if n in members else int(n, 0) for n in name.split("|")))
-    )
+    if name in members:
+        return members[name]
+    if not issubclass(cls, Flag) or name.isidentifier():
+        raise LookupError(f"{cls.__name__} has no member {name!r} any more; keep it, as an alias")
+    flags = (members[each].value if each in members else int(each, 0) for each in name.split("|"))
+    return cls(reduce(int.__or__, flags))
 
 
 def shown(text: str) -> str:
@@ -522,9 +553,8 @@ def _shown(data: dict[str, Any]) -> object:
     elif isinstance(inner, str):
         text = f"{name}.{inner}"
     else:
-        args = inner.pop("args") if isinstance(inner.get("args"), list) else []
+        args: Any = inner.pop("args") if isinstance(inner.get("args"), list) else []
         named = [f"{n}={v!r}" for n, v in inner.items() if n[0] not in ".=!"]
-        text = "\n".join(
-            [f"{name}({', '.join([*map(repr, args), *named])})", *inner.get(".__notes__", ())]
-        )
+        notes = "".join(f"\n{note}" for note in inner.get(".__notes__", ()))
+        text = f"{name}({', '.join([*map(repr, args), *named])}){notes}"
     return Omitted(printable(text))

@@ -114,7 +114,7 @@ class System(Registry):
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
         self.databases: dict[str, Database] = {}  # closed at the end of its shutdown
-        self._renames = renames
+        self.renames = renames
         if renames is not None:
             _ = self.values  # which checks them
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
@@ -137,7 +137,7 @@ class System(Registry):
         """Encodes what this system stores."""
         from effactor_interpreters.storage import values
 
-        return values.Values(self._renames)
+        return values.Values(self.renames)
 
     def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
         """Open a file once, so that its actors and its runs share their commits."""

@@ -11,7 +11,7 @@ from effactor._type_hints import named
 from effactor.actors._envelope import SendOptions
 from effactor.errors import Undecodable
 from effactor.streams._joins import Late
-from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._codecs import Codec, Encoded, renamed
 from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor.topics._topic import Topic, route
 from effactor_interpreters.brokers.memory import MemoryBroker
@@ -131,7 +131,7 @@ class Subscriptions:
         subscribers = self.route(name, sender)
         if subscribers and type(message) is Encoded:
             try:
-                message = decode(self._topic(name), message)
+                message = decode(self._topic(name), message, self.system)
             except Undecodable as error:
                 self._undecodable(name, message, error)
                 return
@@ -153,7 +153,7 @@ class Subscriptions:
         """Make a dead letter of a message that consumer groups will not receive."""
         if type(message) is Encoded:
             with suppress(Undecodable):
-                message = decode(self._topic(topic), message)
+                message = decode(self._topic(topic), message, self.system)
         self.system.dead_letter(message, topic, reason, dead_letters.SLOW)
 
     def _topic(self, name: str) -> Topic[Any] | None:
@@ -186,7 +186,7 @@ class Subscriptions:
         if type(message) is not Encoded:
             return (message,)
         try:
-            return (decode(cast("Topic[Any]", subscription.topics), message),)
+            return (decode(cast("Topic[Any]", subscription.topics), message, self.system),)
         except Undecodable as error:
             # Named after the group, and not the message: those of a target are counted in the log.
             reason = f"{batch.id_of(number)}: {error}"
@@ -299,10 +299,12 @@ class Subscriptions:
             self.system.dead_letter(message, topic, reason, dead_letters.CLOSED)
 
 
-def decode(topic: Topic[Any] | None, encoded: Encoded) -> Any:
+def decode(topic: Topic[Any] | None, encoded: Encoded, system: System) -> Any:
     """Decode a message of a topic; without one, only Python's own types can be decoded."""
     if topic is None:
         return _BUILTINS.decode(encoded)
+    if system.renames:
+        encoded = renamed(topic.codec, encoded, system.values.renames)
     message = topic.codec.decode(encoded)
     if not isinstance(message, topic.classes):
         raise Undecodable(*encoded, f"topic {topic.name!r} has messages of {named(topic.type)}")
