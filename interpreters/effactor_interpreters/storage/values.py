@@ -378,7 +378,7 @@ class Values:
 
     def name(self, cls: Any) -> str:
         """Return the name of a class in keys: without its module, and as before any rename."""
-        return self._names.get(cls := _origin(cls), cls.__name__)
+        return self._names.get(cls := _origin(cls), str(cls.__name__))
 
     def _checked(self, value: object, outer: tuple[int, ...], defect: object) -> tuple[Any, str]:
         text = _json(data := self._plain(value, outer, defect))
