@@ -292,7 +292,7 @@ class Keys(Actor[InPlain | InCoroutine | InProgram]):
         return free_sleep(1).then(free_call(step_key))
 
 
-MESSAGES = (InPlain(), InCoroutine(), InProgram())
+MESSAGES: tuple[Any, ...] = (InPlain(), InCoroutine(), InProgram())
 
 
 def test_functions_see_the_key_of_their_step() -> None:

@@ -328,7 +328,7 @@ class Operations:
         path = self._recorder.path
         self._recorder.begin("coordinate", path, operation)
         if stub is NO_STUB:
-            return COORDINATION.get(type(operation), receive_signal)(operation, fiber)
+            return COORDINATION.get(class_of(operation), receive_signal)(operation, fiber)
         fails = () if type(operation) is DeferredGet else None
         return self._settled(path, lambda: resolve(stub, operation), fails=fails)
 

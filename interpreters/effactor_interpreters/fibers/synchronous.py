@@ -235,5 +235,5 @@ def run_free(
             )
     handled: Program[A, Any, Any] = Handle(program, tuple(effects.items())) if effects else program
     owner = VirtualOwner()
-    result: A = answer_of(owner.run(Fiber(without_fibers(operations), owner), handled))
-    return run_free(in_rounds(result.program), handlers) if type(result) is Again else result
+    result: Any = answer_of(owner.run(Fiber(without_fibers(operations), owner), handled))
+    return run_free(in_rounds(result.program), handlers) if type(result) is Again else result  # type: ignore[no-any-return]

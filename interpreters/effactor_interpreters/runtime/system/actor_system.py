@@ -419,7 +419,7 @@ class ActorSystem:
         program = a_program("run_free", "program", program)
         cell = system.current_cell()
         if cell is not None:
-            result: A = await cell.run_program(program)
+            result: Any = await cell.run_program(program)
         else:
             if system.closing:
                 system.ending.check_outside("cannot run programs any more")
