@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.redis.broker import RedisBroker
     from effactor_interpreters.brokers.redis.model import RedisModel
     from effactor_interpreters.dry_run.interpreter import dry_run
+    from effactor_interpreters.durable.interpreter import Durable
+    from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.fibers.stepping import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.remote.mailbox import RedisMailbox
@@ -36,6 +38,7 @@ __all__ = [
     "ActorSystem",
     "Channel",
     "DeadLetter",
+    "Durable",
     "Failure",
     "Faults",
     "MemoryBroker",
@@ -45,6 +48,7 @@ __all__ = [
     "RedisRegistryStore",
     "Request",
     "Run",
+    "RunStatus",
     "SQLiteRegistryStore",
     "Simulation",
     "Stepping",
@@ -66,6 +70,7 @@ _HOMES = {
     "ActorSystem": "effactor_interpreters.runtime.system.actor_system",
     "Channel": "effactor_interpreters.runtime.stream_sources.channel",
     "DeadLetter": "effactor_interpreters.runtime.messages.dead_letters",
+    "Durable": "effactor_interpreters.durable.interpreter",
     "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults._budget",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
@@ -75,6 +80,7 @@ _HOMES = {
     "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
     "Request": "effactor_interpreters.fibers.stepping",
     "Run": "effactor_interpreters.simulation.scenario.run",
+    "RunStatus": "effactor_interpreters.durable.journal",
     "SQLiteRegistryStore": "effactor_interpreters.runtime.virtual.sqlite",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.stepping",

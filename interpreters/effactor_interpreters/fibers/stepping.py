@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import logging
 from functools import partial
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, cast
 
 from typing_extensions import override
 
+from effactor._arguments import check_callable
 from effactor._quoting import quoted
 from effactor.errors import UnhandledEffect
 from effactor.programs._effects import Perform
@@ -23,6 +25,7 @@ from effactor.programs._typevars import A, E
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.operation_table import ENGINE
+from effactor_interpreters.fibers.signals import OperationFailed
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
@@ -30,6 +33,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
+    from effactor_interpreters.fibers.coordination import Contents
 
 _LOG: Final = logging.getLogger("effactor.program")
 
@@ -133,13 +137,27 @@ class _Table(dict[type[Any], Any]):
 
 
 def _request(operation: Any, fiber: Fiber) -> Any:
+    at_once: list[Exit[Any, Any]] = []
+
     def settle(outcome: Exit[Any, Any]) -> None:
-        if isinstance(outcome, Died):
+        if fiber.pending is not request:
+            at_once.append(outcome)
+        elif isinstance(outcome, Died):
             fiber.resume_died(outcome.defect)  # with a note that says which operation it was
         else:
             fiber.resume_as(outcome)
 
-    return fiber.wait(Request(fiber.owner, operation, settle))
+    request = Request(fiber.owner, operation, settle)
+    fiber.owner.announce(request)
+    match at_once:  # then the program goes on without a pause, as in other interpreters
+        case [Succeeded(value)]:
+            return value
+        case [FailedWith(error)]:
+            raise OperationFailed(error)
+        case [Died(defect)]:
+            raise defect
+        case _:
+            return fiber.wait(request)
 
 
 def _perform(operation: Perform[Any, Any], fiber: Fiber) -> Any:
@@ -159,20 +177,31 @@ class _Stepper(VirtualOwner):
 
     description = "step(program)"
 
-    def __init__(self) -> None:
+    def __init__(self, on_request: Callable[[Request], object] | None) -> None:
         super().__init__()
         self.asked: dict[Request, None] = {}
+        self._on_request = on_request
         self._running = False
+
+    def announce(self, request: Request) -> None:
+        """Show a new request to the interpreter. Its exception is a defect of the program."""
+        try:
+            if self._on_request is not None:
+                self._on_request(request)
+        except BaseException:
+            request.withdraw()
+            raise
 
     @override
     def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Any:
         """Let time be one more thing that the interpreter decides about."""
 
         def settle(outcome: Exit[Any, Any]) -> None:
-            if isinstance(outcome, Succeeded):
-                callback()
+            if isinstance(outcome, Succeeded):  # in its turn: what it limits may not have begun
+                self.wake(cast("Fiber", SimpleNamespace(turn=callback)))
 
-        return Request(self, Sleep(seconds), settle)
+        self.announce(request := Request(self, Sleep(seconds), settle))
+        return request
 
     def run_on(self, begin: Callable[[], object] | None = None) -> None:
         """Run what can go on, *begin* first, unless the program is running already."""
@@ -190,9 +219,16 @@ class _Stepper(VirtualOwner):
 class Stepping(Generic[A, E]):
     """A program that runs step by step. All its branches wait for a request."""
 
-    def __init__(self, program: Program[A, E, Any]) -> None:
+    def __init__(
+        self,
+        program: Program[A, E, Any],
+        on_request: Callable[[Request], object] | None,
+        contents: Contents | None = None,
+    ) -> None:
         """Run the program until it first waits. `step` is the way to make one."""
-        self._stepper = _Stepper()
+        self._stepper = _Stepper(on_request)
+        if contents is not None:
+            self._stepper.coordination = contents
         self._fiber = Fiber(_TABLE, self._stepper)
         self._stepper.run_on(partial(self._fiber.start, program))
 
@@ -222,15 +258,21 @@ class Stepping(Generic[A, E]):
         return f"<Stepping {list(self.requests)}>"
 
 
-def step(program: Program[A, E, Any]) -> Stepping[A, E]:
+def step(
+    program: Program[A, E, Any], on_request: Callable[[Request], object] | None = None
+) -> Stepping[A, E]:
     """Run a program until it waits, and let the caller perform its operations.
 
     Args:
         program: The program. It may perform effects that it does not handle.
+        on_request: A function that is called with each new request, or None. It may complete that
+            request at once. With many branches it is quicker than `requests`, which copies all open
+            ones. Its exception is a defect of the program.
 
     Returns:
         The program, with the `requests` to complete or its `outcome`. After each completed request,
         the program continues on the caller's stack. If there is neither an outcome nor a request,
         the program can never continue. Call `close` if you stop before its end.
     """
-    return Stepping(cast("Program[A, E, Any]", a_program("step", "program", program)))
+    check_callable("step", "on_request", on_request, "a function", optional=True)
+    return Stepping(cast("Program[A, E, Any]", a_program("step", "program", program)), on_request)

@@ -57,7 +57,8 @@ class Database:
 
     def __init__(self, path: str) -> None:
         self.path = os.path.realpath(path) if self.is_file else path
-        self.owner: Any = None  # the `Durable` of this process that has its runs
+        self.owner: Callable[[str], None] | None = None  # is told which run has new signals
+        self._lock: sqlite3.Connection | None = None
         self._waiting: list[tuple[Callable[[Any], Any], bool, asyncio.Future[Any]]] = []
         self._writer: asyncio.Task[None] | None = None
         self._thread: ThreadPoolExecutor | None = None
@@ -98,6 +99,30 @@ class Database:
         if not isinstance(error, sqlite3.Error):
             return error
         return StoreFailed(self.path, _ADVICE.get(_code(error), f"SQLite reports: {error}"))
+
+    def own(self, owner: Callable[[str], None]) -> bool:
+        """Try to become the one owner of the file's runs; return whether that has worked."""
+        if self.owner is not None:
+            return False
+        if self.is_file:
+            # SQLite's lock on a second file: it works on every platform, ends with the process,
+            # and is not inherited by a fork.
+            try:
+                self._lock = sqlite3.connect(f"{self.path}-owner", timeout=0, isolation_level=None)
+                self._lock.executescript("PRAGMA journal_mode=OFF; BEGIN EXCLUSIVE")
+            except sqlite3.Error as error:
+                self.disown()
+                if is_locked(error):
+                    return False
+                raise self._explained(error) from None
+        self.owner = owner
+        return True
+
+    def disown(self) -> None:
+        """Let another owner have the runs."""
+        if self._lock is not None:
+            self._lock.close()
+        self.owner = self._lock = None
 
     def apply(self, function: Callable[[sqlite3.Connection], A]) -> A:
         """Call *function* with the connection at once. If it raises, it has changed nothing."""

@@ -165,12 +165,12 @@ async def _look_up(system: System, path: str) -> ActorRef[Any]:
         raise OperationFailed(error) from None
 
 
-def _log(operation: ops.Log, fiber: Fiber) -> None:
-    """Write to the log."""
+def log_line(operation: ops.Log, owner: Any) -> None:
+    """Write to the log, in the name of what has a `full_path`."""
     level = _LEVELS[operation.level.upper()]
     if _LOG.isEnabledFor(level):
         fields = "".join(f" {key}={quoted(value)}" for key, value in operation.fields.items())
-        extra = {"effactor": {"actor": fiber.owner.full_path, **operation.fields}}
+        extra = {"effactor": {"actor": owner.full_path, **operation.fields}}
         _LOG.log(level, "%s%s", operation.text, fields, extra=extra)
 
 
@@ -245,7 +245,7 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     ops.Uuid: lambda _, fiber: UUID(
         int=fiber.owner.system.world.random.getrandbits(128), version=4
     ),
-    ops.Log: _log,
+    ops.Log: lambda operation, fiber: log_line(operation, fiber.owner),
     ops.Call: _call,
     ops.Signal: receive_signal,
     ephemeral_ask.StartChild: ephemeral_ask.start_child,

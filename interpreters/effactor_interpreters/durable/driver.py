@@ -1,0 +1,256 @@
+"""Drive one run: start its steps, store what happens, and feed the machine what was stored.
+
+The program sees an event only after its commit, and as the text that was stored, so the first run
+and a replay take one path. While the store fails, the driver keeps the outcomes that it has and
+tries again, so a full disk repeats no step. Cancelling the driver suspends the run.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
+
+from effactor._quoting import error_text, quoted
+from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor.programs._durability import Again
+from effactor.programs._exits import Died, Interrupted, Succeeded
+from effactor_interpreters.durable.machine import Event, Machine
+from effactor_interpreters.durable.performer import LOG, PAUSE, error_of
+from effactor_interpreters.runtime.system.operations import log_line
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor_interpreters.durable.journal import Journal, Opened
+    from effactor_interpreters.durable.performer import Performer
+    from effactor_interpreters.durable.programs import Call, Programs
+    from effactor_interpreters.fibers.stepping import Request
+    from effactor_interpreters.runtime.system.system import System
+
+A = TypeVar("A")
+
+_MOST_RESUMES: Final = 10
+_KILLS: Final = (
+    f"its process has ended {_MOST_RESUMES} times without progress of this run, which may be the "
+    "cause; mend that, then send the run any signal to try again, or cancel it"
+)
+_SLOW: Final = 0.2  # seconds after which a step is written down as what the run waits for
+_EARLY: Final = 1e-5  # the clock has whole microseconds, and sums of floats are not exact
+
+
+class Parts(NamedTuple):
+    """What the runs of one `Durable` share."""
+
+    system: System
+    journal: Journal
+    programs: Programs
+    performer: Performer
+
+
+@final
+class Driver:
+    """One run in this process."""
+
+    def __init__(self, parts: Parts, run: str) -> None:
+        self._system, self._journal, self._programs, self._performer = parts
+        self._run = run
+        self.full_path = f"/{parts.system.name}/{run}"  # in the lines of `free_log`
+        self.machine: Machine | None = None
+        self.call: tuple[str, str] | None = None  # its text and digest, once the run is read
+        self.result: str | BaseException | None = None  # the encoded exit, or why there is none
+        self.waiters: list[asyncio.Future[None]] = []  # are told of each change of these two
+        self._woken = asyncio.Event()
+        self._has_mail = False
+        self.is_safe = asyncio.Event()  # it has made progress, or only waits: it kills no process
+        self._tasks: dict[str, asyncio.Task[str]] = {}
+        self._withdrawn: dict[asyncio.Task[str], None] = {}
+        self._finished: list[tuple[float, str, Request]] = []
+
+    def look_at_inbox(self) -> None:
+        """Learn of a signal or a cancellation."""
+        self._has_mail = True
+        self._woken.set()
+
+    async def changed(self) -> None:
+        """Wait for the next change of `call` or `result`; raise if the store fails meanwhile."""
+        self.waiters.append(waiter := asyncio.get_running_loop().create_future())
+        try:
+            await waiter
+        finally:
+            self.waiters.remove(waiter)
+
+    def _tell(self, error: StoreFailed | None = None) -> None:
+        for waiter in self.waiters:
+            if not waiter.done():
+                waiter.set_result(None) if error is None else waiter.set_exception(error)
+
+    def ended(self, task: asyncio.Task[str]) -> None:
+        """Take the result of the task that ran `drive`."""
+        suspended = task.cancelled()
+        self.result = RunSuspended(self._run) if suspended else task.exception() or task.result()
+        if isinstance(self.result, RunStuck):
+            LOG.error("%s", self.result)
+        elif isinstance(self.result, BaseException) and not suspended and not self.waiters:
+            LOG.error("the run %s is suspended", quoted(self._run), exc_info=self.result)
+        self.is_safe.set()
+        self._tell()
+
+    async def drive(self, call: Call | None) -> str:
+        """Start the run from *call*, or resume it; return its encoded exit."""
+        journal, run = self._journal, self._run
+        # A run that cannot be created does not exist: that is only its caller's concern.
+        opening = partial(journal.open, run, call)
+        opened = await (self._stored(opening) if call is None else opening())
+        self.call = opened.call, opened.digest
+        self._tell()
+        if opened.events[-1].kind == "end":
+            return opened.events[-1].body
+        try:
+            if opened.resumes >= _MOST_RESUMES:
+                raise RunStuck(run, _KILLS)
+            return await self._to_end(opened)
+        except RunStuck as error:
+            kept = {} if error.reason == _KILLS else {"resumes": 0}
+            await self._stored(partial(journal.note, run, state="stuck", note=error.reason, **kept))
+            raise
+
+    async def _to_end(self, opened: Opened) -> str:
+        events, is_resumed = opened.events, opened.resumes > 0
+        log = partial(log_line, owner=self)
+        while True:
+            machine = Machine(self._run, self._programs, events, None if is_resumed else log)
+            self.machine, machine.log = machine, log
+            try:
+                if is_resumed:
+                    await self._stored(
+                        partial(self._journal.note, self._run, state="running", note="")
+                    )
+                    await self._advance(machine)  # start no step that a timeout or cancel withdraws
+                while machine.outcome is None:
+                    self._start_steps(machine)
+                    await self._wait(machine)
+                    await self._advance(machine)
+            finally:
+                await self._stop(machine)
+            again = getattr(machine.outcome, "value", None)
+            if not isinstance(again, Again):
+                return await self._end(machine)
+            try:
+                call = self._programs.call_of("Again", again.program, self._system.world.identity())
+            except (TypeError, ValueError) as error:
+                raise RunStuck(self._run, str(error)) from None
+            writing = partial(self._journal.again, self._run, call, machine.unread())
+            events, is_resumed = await self._stored(writing), False
+
+    # ------------------------------------------------------------ steps
+
+    def _start_steps(self, machine: Machine) -> None:
+        self._withdraw(machine.withdrawn)
+        machine.withdrawn.clear()
+        for key, request in machine.new.items():
+            name = f"{self._run}/{machine.seed[:8]}/{key}"
+            task = asyncio.create_task(self._perform(name, request.operation))
+            self._tasks[key] = task
+            task.add_done_callback(partial(self._done, key, request))
+        machine.new.clear()
+
+    async def _perform(self, key: str, operation: Any) -> str:
+        if self._withdrawn:  # a finaliser must not overtake the step that it undoes
+            await asyncio.wait(self._withdrawn)
+        return await self._performer.perform(key, operation)
+
+    def _done(self, key: str, request: Request, task: asyncio.Task[str]) -> None:
+        self._withdrawn.pop(task, None)
+        if self._tasks.get(key) is task:
+            self._finished.append((self._journal.now(), key, request))
+            self._woken.set()
+
+    def _withdraw(self, keys: list[str]) -> None:
+        for key in keys:
+            task = self._tasks.pop(key, None)
+            if task is not None and task.cancel():
+                self._withdrawn[task] = None
+
+    async def _stop(self, machine: Machine) -> None:
+        self._withdraw(list(self._tasks))
+        self._finished.clear()
+        machine.close()
+        if self._withdrawn:
+            await asyncio.wait(self._withdrawn)
+
+    # ------------------------------------------------------------ events
+
+    async def _wait(self, machine: Machine) -> None:
+        """Wait for a step, a timer or the inbox; write down what for, unless it comes soon."""
+        if not self._tasks or not await self._sleep(machine, _SLOW):
+            columns = {"waits": json.dumps(machine.waits())} | (
+                {} if self._tasks else {"resumes": 0}
+            )
+            await self._stored(partial(self._journal.note, self._run, **columns))
+            if not self._tasks:
+                self.is_safe.set()
+            await self._sleep(machine, math.inf)
+
+    async def _sleep(self, machine: Machine, most: float) -> bool:
+        """Wait for at most *most* seconds; return whether there is something to do."""
+        due = machine.next_due()
+        left = math.inf if due is None else max(due - self._journal.now(), 0)
+        alarm, seconds = None, min(left, most)
+        if seconds < math.inf:
+            what = f"timer of the run {self._run}"
+            alarm = self._system.world.call_later(seconds, self._woken.set, what)
+        try:
+            await self._woken.wait()
+        finally:
+            if alarm is not None:
+                alarm.cancel()
+        self._woken.clear()
+        return bool(self._finished) or left <= most or self._has_mail
+
+    async def _advance(self, machine: Machine) -> None:
+        if self._system.closing:
+            raise asyncio.CancelledError
+        finished, self._finished, self._has_mail = self._finished, [], False
+        events = [
+            Event(at, "step", key, request.describe(), self._tasks.pop(key).result())
+            for at, key, request in finished
+            if key in self._tasks
+        ]
+        events += machine.take_overdue(self._journal.now() + _EARLY)
+        appending = partial(self._journal.append, self._run, machine.position, events)
+        for event in await self._stored(appending):
+            self.is_safe.set()
+            machine.feed(event)
+
+    async def _end(self, machine: Machine) -> str:
+        values, run = self._programs.values, quoted(self._run)
+        assert machine.outcome is not None
+        body = values.dumps_exit(machine.outcome)
+        outcome = values.loads_exit(body)  # a result that cannot be stored is a defect by now
+        state = {Succeeded: "succeeded", Interrupted: "cancelled"}.get(type(outcome), "failed")
+        error = error_of(outcome)
+        reason = error_text(error) if state == "failed" else ""
+        end = Event(self._journal.now(), "end", state, reason, body)
+        await self._stored(partial(self._journal.end, self._run, machine.position, end))
+        if state == "failed" and not self.waiters:
+            raised = error if isinstance(outcome, Died) else None
+            LOG.error("the run %s has failed: %s", run, reason, exc_info=raised)
+        if unread := [event.what for event in machine.unread() if event.kind == "signal"]:
+            LOG.warning("the run %s has ended without receiving %s", run, quoted(unread))
+        return body
+
+    async def _stored(self, transaction: Callable[[], Awaitable[A]]) -> A:
+        """Try until the store works. Who waits for the run gets the error, and may wait again."""
+        is_first = True
+        while True:
+            try:
+                return await transaction()
+            except StoreFailed as error:
+                if is_first:
+                    LOG.error("the run %s tries again each second: %s", quoted(self._run), error)
+                is_first = False
+                self._tell(error)
+            await asyncio.sleep(PAUSE)

@@ -1,0 +1,329 @@
+"""`Durable`: run programs by id, so that they go on after a crash."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack, suppress
+from contextvars import copy_context
+from dataclasses import replace
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, final
+
+from effactor._arguments import check_type, number
+from effactor._quoting import quoted
+from effactor.errors import RunCancelled, RunStuck, StoreFailed
+from effactor.programs._exits import Interrupted
+from effactor_interpreters.durable.driver import Driver, Parts
+from effactor_interpreters.durable.journal import Journal
+from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.performer import LOG, Performer
+from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.fibers.synchronous import answer_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.virtual.registry import register
+from effactor_interpreters.storage.database import PATIENCE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterable, Mapping
+    from os import PathLike
+
+    from effactor.programs._durability import Again
+    from effactor.programs._program import Program
+    from effactor_interpreters.durable.journal import RunStatus
+    from effactor_interpreters.durable.programs import Call
+    from effactor_interpreters.runtime.virtual.registry import Actors
+
+A = TypeVar("A")
+
+_POLL: Final = 0.2  # seconds between looks at the inbox, and at the owner's lock
+_SUSPECT: Final = 3  # resumes without progress after which runs resume one at a time
+_TURN: Final = 2.0  # seconds for which such a run resumes alone
+
+
+@final
+class Durable:
+    """Runs programs by id, and stores each step, so that they go on after a crash.
+
+    A step is an ask, a tell, a `free_call`, a publish, a lookup, a stop, a sleep, or an effect of
+    *handlers*. The program sees its outcome only after it is stored, and a stored step is never
+    performed again. A step that is in flight at a crash is performed again with the same key, which
+    is the id of its message and `step_key()`: at least once. A persistent actor changes its state
+    exactly once for each key. A `retry` is a new step with a new key.
+
+    Entering with `async with` makes this process the owner of the file's runs, and resumes the
+    unfinished ones. It waits for up to 30 seconds for the previous owner to end. Leaving suspends
+    the runs: steps in flight are cancelled, and no finaliser runs. `status`, `signal`, `cancel`,
+    `check` and `prune` also work without entering, from any process.
+
+    Args:
+        system: The actor system that performs the steps.
+        where: The SQLite file; it is created if it does not exist. In a simulation it is in memory.
+        programs: The functions with `@program` that may run. A run stores the name of its function.
+        actors: The virtual actors that the programs reach, as for `VirtualActorRegistry`.
+        handlers: A function for each class of effect that the programs leave unhandled. It may be
+            async, or return a program; each call is one step.
+        shared: Objects that cannot be stored, such as clients, by name. In arguments and results
+            of programs and steps, only their name is stored.
+        store: The file of persistent actors; by default the system's store, or else *where*.
+
+    Raises:
+        StoreFailed: If the file is not one of effactor, has a newer format, or stays locked.
+    """
+
+    def __init__(
+        self,
+        system: ActorSystem,
+        where: str | PathLike[str],
+        programs: Iterable[Callable[..., Program[Any, Any, Any]]],
+        *,
+        actors: Actors = (),
+        handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
+        shared: Mapping[str, object] | None = None,
+        store: str | PathLike[str] | None = None,
+    ) -> None:
+        check_type("Durable", "system", system, ActorSystem, "an ActorSystem")
+        self._system = inner = system_of(system)
+        self._values = inner.values.sharing(shared)
+        self._programs = Programs("Durable", programs, self._values)
+        performer = Performer(system, {} if handlers is None else handlers, self._values)
+        self._database = inner.database("Durable", "where", where)
+        given = inner.store if store is None else inner.database("Durable", "store", store)
+        self._store = given or self._database
+        register(system, "Durable", actors)
+        self._journal = Journal(self._database, inner.world.now)
+        self._parts = Parts(inner, self._journal, self._programs, performer)
+        self._context = copy_context()  # runs do not inherit the variables of who starts them
+        self._drivers: dict[str, Driver] = {}
+        self._tasks: dict[asyncio.Task[Any], None] = {}
+        self._exits: AsyncExitStack | None = None  # while it is entered
+
+    # ------------------------------------------------------------ runs
+
+    async def run(self, program: Program[A | Again, Any, Any], *, id: str) -> A:  # noqa: A002
+        """Start a run, or join the one of this id, and wait for its end.
+
+        A run that has ended returns its stored result. Cancelling this call does not cancel the run.
+
+        Args:
+            program: A call of one of the `programs`, with arguments that can be stored.
+            id: The name of the run, such as the id of an order.
+
+        Returns:
+            The result of the program. Failures and defects are raised, as by `run_free`.
+
+        Raises:
+            ValueError: If the id belongs to another program, or to other arguments.
+            RunStuck: If the run's journal does not fit the code.
+            RunCancelled: If the run was cancelled.
+            RunSuspended: If this object is left, or the system shuts down, before the run's end.
+            StoreFailed: If the file cannot be written. A run that has started goes on when it can.
+        """
+        driver = await self._start("run", program, id)
+        while driver.result is None:
+            await driver.changed()
+        if isinstance(driver.result, BaseException):
+            raise driver.result
+        outcome = self._values.loads_exit(driver.result)
+        if isinstance(outcome, Interrupted):
+            raise RunCancelled(id)
+        result: A = answer_of(outcome)
+        return result
+
+    async def start(self, program: Program[Any, Any, Any], *, id: str) -> None:  # noqa: A002
+        """Start a run unless this id has one, and return when it is stored. See `run`."""
+        await self._start("start", program, id)
+
+    async def _start(self, where: str, program: object, run: str) -> Driver:
+        _check_id(where, run)
+        call = self._programs.call_of(where, program, self._system.world.identity())
+        if self._exits is None or self._system.closing:
+            raise RuntimeError(
+                f'{where}: this Durable is not open; call it inside of "async with '
+                'ActorSystem() as system, Durable(system, ...) as durable"'
+            )
+        driver = self._driver(run, call)
+        while driver.call is None:
+            if isinstance(driver.result, BaseException):
+                raise driver.result
+            await driver.changed()
+        if driver.call[1] != call.digest:
+            raise ValueError(
+                f"{where}: the id {quoted(run)} belongs to {driver.call[0]}, not to {call.text}; "
+                "use another id"
+            )
+        return driver
+
+    async def status(self, id: str) -> RunStatus:  # noqa: A002
+        """Return the state of a run, and what it waits for; `LookupError` for an unknown id."""
+        status = await self._journal.status(_check_id("status", id))
+        driver = self._drivers.get(id)
+        if driver is None or driver.machine is None:
+            return status
+        return replace(status, waits=tuple(driver.machine.waits()))
+
+    async def signal(self, id: str, name: str, value: object = None) -> None:  # noqa: A002
+        """Store a signal for a run. It waits there for its `free_signal`.
+
+        Raises:
+            LookupError: If there is no run of this id, or it has ended.
+            Unencodable: If *value* cannot be stored.
+        """
+        check_type("signal", "name", name, str, "a string")
+        if not await self._send(id, "signal", name, self._values.dumps(value)):
+            raise LookupError(f"signal: the run {quoted(id)} has ended, and receives no signal")
+
+    async def cancel(self, id: str, *, force: bool = False) -> bool:  # noqa: A002
+        """Store the cancellation of a run. Its finalisers then run as durable steps.
+
+        Args:
+            id: The run. To wait for its end, call `run`.
+            force: Whether a stuck run ends at once, without its finalisers. Otherwise it is
+                cancelled when its code fits again.
+
+        Returns:
+            False if the run had ended already.
+
+        Raises:
+            LookupError: If there is no run of this id.
+        """
+        cancelled = self._values.dumps_exit(Interrupted())
+        if force and await self._journal.abandon(_check_id("cancel", id), cancelled):
+            return True
+        return await self._send(id, "cancel")
+
+    async def _send(self, run: str, kind: str, name: str = "", body: str = "") -> bool:
+        is_stored = await self._journal.send(_check_id(kind, run), kind, name, body)
+        if is_stored and self._database.owner is not None:
+            self._database.owner(run)
+        return is_stored
+
+    async def check(self) -> dict[str, RunStuck]:
+        """Replay the unfinished runs with this code, and perform nothing. Call it before a deploy.
+
+        Returns:
+            The error of each run that would be stuck, by its id; empty if all go on.
+        """
+        stuck: dict[str, RunStuck] = {}
+        for run, _ in await self._journal.unfinished():
+            events = await self._journal.events(run)
+            try:
+                if events and events[-1].kind != "end":  # its owner may have gone on
+                    Machine(run, self._programs, events, None).close()
+            except RunStuck as error:
+                stuck[run] = error
+        return stuck
+
+    async def prune(self, older_than: float | timedelta) -> int:
+        """Delete the runs that have ended, and the replies of persistent actors, if they are old.
+
+        Their ids can be used again then, and have their effects again. Replies stay while an
+        unfinished run of this file is older than they are. SQLite uses the freed space again.
+
+        Args:
+            older_than: The age, in seconds or as a `timedelta`.
+
+        Returns:
+            The number of deleted runs.
+        """
+        age = older_than.total_seconds() if isinstance(older_than, timedelta) else older_than
+        return await self._journal.prune(number("prune", "older_than", age), self._store)
+
+    # ------------------------------------------------------------ the owner
+
+    async def __aenter__(self) -> Self:
+        """Become the owner of the file's runs, and resume the unfinished ones."""
+        if self._exits is not None:
+            raise RuntimeError("Durable: it is open already; enter it once")
+        self._system.bind()
+        async with AsyncExitStack() as exits:
+            await self._lock(exits)
+            exits.callback(setattr, self._system, "store", self._system.store)
+            self._system.store = self._store
+            [(seen,)] = await self._journal.read("SELECT coalesce(max(n), 0) FROM inbox")
+            runs = await self._journal.unfinished()
+            self._exits = exits.pop_all()
+        turn = asyncio.Lock()
+        for run, resumes in sorted(runs, key=lambda each: -each[1]):
+            self._driver(run, None, turn if resumes >= _SUSPECT else None)
+        if self._database.is_file:
+            self._spawn(self._watch(seen))
+        return self
+
+    async def _lock(self, exits: AsyncExitStack) -> None:
+        database = self._database
+        for attempt in range(round(PATIENCE / _POLL)):
+            if database.own(self._has_mail):
+                exits.callback(database.disown)
+                return
+            if not attempt:
+                LOG.warning("another process owns the runs of %s; waiting for it", database.path)
+            await asyncio.sleep(_POLL)
+        reason = "another Durable owns its runs; end it, or do not enter this one to send signals"
+        raise StoreFailed(database.path, reason)
+
+    async def __aexit__(self, *_error: object) -> None:
+        """Suspend the runs, and let the next process own them."""
+        exits, self._exits = self._exits, None
+        assert exits is not None
+        async with exits:
+            await self._suspend()
+            with suppress(StoreFailed):  # then this end counts as a crash
+                await self._journal.suspend()
+            if self._system.closing:
+                await self._database.close()
+
+    async def _suspend(self) -> None:
+        if tasks := [task for task in self._tasks if task is not asyncio.current_task()]:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+    def _spawn(self, work: Coroutine[Any, Any, A]) -> asyncio.Task[A]:
+        task = asyncio.create_task(work, context=self._context.copy())
+        self._tasks[task] = None
+        task.add_done_callback(self._tasks.pop)
+        return task
+
+    def _driver(self, run: str, call: Call | None, turn: asyncio.Lock | None = None) -> Driver:
+        if run not in self._drivers:
+            self._drivers[run] = driver = Driver(self._parts, run)
+            work = driver.drive(call) if turn is None else self._alone(driver, turn)
+            self._spawn(work).add_done_callback(partial(self._ended, run))
+        return self._drivers[run]
+
+    def _ended(self, run: str, task: asyncio.Task[str]) -> None:
+        self._drivers.pop(run).ended(task)
+
+    async def _alone(self, driver: Driver, turn: asyncio.Lock) -> str:
+        """Resume a run that may have killed its process alone, so that no other is blamed."""
+
+        async def release() -> None:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(driver.is_safe.wait(), _TURN)
+            turn.release()
+
+        await turn.acquire()
+        self._spawn(release())
+        return await driver.drive(None)
+
+    def _has_mail(self, run: str) -> None:
+        if self._exits is not None:
+            self._driver(run, None).look_at_inbox()
+
+    async def _watch(self, seen: int) -> None:
+        """Notice the signals and cancellations of other processes, and the end of the system."""
+        while not self._system.closing:
+            with suppress(StoreFailed):  # the runs report it when they write
+                sql = "SELECT n, run FROM inbox WHERE n > ? ORDER BY n"
+                for seen, run in await self._journal.read(sql, seen):  # noqa: B020, PLR1704
+                    self._has_mail(run)
+            await asyncio.sleep(_POLL)
+        await self._suspend()
+
+
+def _check_id(where: str, run: str) -> str:
+    check_type(where, "id", run, str, "a string", "; write str(...)")
+    if not run or not run.isprintable():
+        raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}")
+    return run

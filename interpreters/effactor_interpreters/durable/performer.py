@@ -1,0 +1,108 @@
+"""Perform one step in an actor system, and return its encoded outcome."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+from collections.abc import Mapping
+from copy import copy
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._arguments import check_callable, check_type
+from effactor.actors._envelope import SendOptions
+from effactor.errors import MailboxFull, StoreFailed, UnhandledEffect
+from effactor.programs._durability import current_key
+from effactor.programs._effects import Perform, effect_class
+from effactor.programs._environment import free_call
+from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._program import Program, pure
+from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._exits import Exit
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.storage.values import Values
+
+LOG: Final = logging.getLogger("effactor.durable")
+PAUSE: Final = 1.0
+"""Seconds between attempts to use a store that has failed."""
+
+
+@final
+class Performer:
+    """Performs steps. Each message has the step's key as its id, unless it has one of its own."""
+
+    def __init__(
+        self,
+        system: ActorSystem,
+        handlers: Mapping[type[Any], Callable[[Any], Any]],
+        values: Values,
+    ) -> None:
+        check_type("Durable", "handlers", handlers, Mapping, "a dict from effects to functions")
+        for effect, function in handlers.items():
+            name = effect_class("Durable: handlers", effect).__name__
+            check_callable("Durable", f"handlers[{name}]", function, "a function")
+        self._system, self._handlers, self._values = system, dict(handlers), values
+
+    async def perform(self, key: str, operation: Any) -> str:
+        """Perform a step. If the system shuts down meanwhile, it is cancelled: it has no outcome."""
+        current_key.set(key)
+        system, program, pauses = system_of(self._system), self._program(key, operation).exit(), 0
+        while not system.closing:
+            outcome: Exit[Any, Any] = await self._system.run_free(program)
+            if system.closing:
+                break
+            error = error_of(outcome)
+            cause = getattr(error, "cause", error)
+            if not isinstance(cause, StoreFailed):
+                return self._values.dumps_exit(
+                    _told(key, error) if type(operation) is Tell else outcome
+                )
+            # A persistent actor has stored nothing; to the program this is as a crash is.
+            if not pauses:
+                LOG.error("the step %s is tried again each second: %s", key, cause)
+            pauses += 1
+            await asyncio.sleep(PAUSE)
+        raise asyncio.CancelledError
+
+    def _program(self, key: str, operation: Any) -> Program[Any, Any]:
+        kind: type[Any] = type(operation)
+        if kind is Perform:
+            return pure(operation.effect).bind(self._handled)
+        if kind in {Ask, Tell, AskEphemeral}:
+            options = operation.options or SendOptions(id=key)
+            options = options if options.id else replace(options, id=key)
+            if kind is Tell:  # a mailbox dies with the process: wait until it is handled
+                return Ask(operation.ref, operation.message, math.inf, options)
+            operation = copy(operation)
+            operation.options = options
+        program: Program[Any, Any] = operation
+        return program
+
+    def _handled(self, effect: Any) -> Program[Any, Any]:
+        for kind, function in self._handlers.items():
+            if isinstance(effect, kind):
+                answer = function(effect)
+                return answer if isinstance(answer, Program) else free_call(lambda: answer)  # pyright: ignore[reportUnknownVariableType]
+        raise UnhandledEffect(effect)
+
+
+def error_of(outcome: Exit[Any, Any]) -> Any:
+    """Return the failure or the defect of an exit, or None."""
+    if isinstance(outcome, FailedWith):
+        return outcome.error
+    return outcome.defect if isinstance(outcome, Died) else None
+
+
+def _told(key: str, error: object) -> Exit[None, Any]:
+    """Return the outcome of a tell: as elsewhere, only a full mailbox is an error of the sender."""
+    if isinstance(error, MailboxFull):
+        return Died(error)
+    if error is not None:
+        LOG.error("the message of the step %s was not handled: %s", key, error)
+    return Succeeded(None)
