@@ -103,7 +103,7 @@ class Durable:
     async def run(self, program: Program[A | Again, Any, Any], *, id: str) -> A:  # noqa: A002
         """Start a run, or join the one of this id, and wait for its end.
 
-        A run that has ended returns its stored result. Cancelling this call does not cancel the run.
+        A run that has ended returns its stored result. Cancelling this call cancels no run.
 
         Args:
             program: A call of one of the `programs`, with arguments that can be stored.
@@ -316,7 +316,8 @@ class Durable:
         while not self._system.closing:
             with suppress(StoreFailed):  # the runs report it when they write
                 sql = "SELECT n, run FROM inbox WHERE n > ? ORDER BY n"
-                for seen, run in await self._journal.read(sql, seen):  # noqa: B020, PLR1704
+                for position, run in await self._journal.read(sql, seen):
+                    seen = position
                     self._has_mail(run)
             await asyncio.sleep(_POLL)
         await self._suspend()

@@ -5,6 +5,9 @@ together with finished steps and due timers. So a signal wins against a timeout 
 stored before that was due, however late the run resumes.
 """
 
+# Only constants are put into the texts of statements.
+# ruff: noqa: S608
+
 from __future__ import annotations
 
 import json

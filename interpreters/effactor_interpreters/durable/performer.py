@@ -17,7 +17,8 @@ from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._program import Program, pure
+from effactor.programs._program import pure
+from effactor.programs._structure import is_program
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
 
@@ -50,7 +52,7 @@ class Performer:
         self._system, self._handlers, self._values = system, dict(handlers), values
 
     async def perform(self, key: str, operation: Any) -> str:
-        """Perform a step. If the system shuts down meanwhile, it is cancelled: it has no outcome."""
+        """Perform a step. If the system shuts down meanwhile, it is cancelled."""
         current_key.set(key)
         system, program, pauses = system_of(self._system), self._program(key, operation).exit(), 0
         while not system.closing:
@@ -85,11 +87,11 @@ class Performer:
         return program
 
     def _handled(self, effect: Any) -> Program[Any, Any]:
-        for kind, function in self._handlers.items():
-            if isinstance(effect, kind):
-                answer = function(effect)
-                return answer if isinstance(answer, Program) else free_call(lambda: answer)  # pyright: ignore[reportUnknownVariableType]
-        raise UnhandledEffect(effect)
+        handlers = (each for kind, each in self._handlers.items() if isinstance(effect, kind))
+        if (function := next(handlers, None)) is None:
+            raise UnhandledEffect(effect)
+        answer = function(effect)
+        return answer if is_program(answer) else free_call(lambda: answer)  # which awaits it
 
 
 def error_of(outcome: Exit[Any, Any]) -> Any:

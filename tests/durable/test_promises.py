@@ -1,0 +1,511 @@
+"""The nine promises of durable programs, and their hard parts, in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+from lives import (
+    DAY,
+    SUSPENDED,
+    Book,
+    BusyError,
+    Knock,
+    Note,
+    Read,
+    as_main,
+    life,
+    outsider,
+    process,
+    simulated,
+    slow,
+)
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    Failed,
+    Program,
+    SendOptions,
+    Timeout,
+    fail,
+    free_ask,
+    free_call,
+    free_join,
+    free_log,
+    free_lookup,
+    free_now,
+    free_random,
+    free_signal,
+    free_sleep,
+    free_spawn,
+    free_stop,
+    free_tell,
+    free_uuid,
+    free_watch,
+    gather,
+    perform,
+    program,
+    pure,
+    race,
+    virtual,
+    zip_,
+)
+from effactor.coordination import Queue, Semaphore
+from effactor.errors import (
+    NoInterpreter,
+    RunCancelled,
+    RunStuck,
+    RunSuspended,
+    Unencodable,
+    UnhandledEffect,
+)
+from effactor.interpreters import Durable
+from effactor.programs import Again, free_ask_stream, step_key
+from effactor.topics import free_publish, topic
+
+BOOK = virtual(Book, "b")
+
+
+async def notes() -> list[str]:
+    async with ActorSystem(store="shop.db") as system:
+        return await system.run_free(free_ask(BOOK, Read()))
+
+
+def recorder() -> tuple[list[str], Any]:
+    """Return a list, and a function for `free_call` that notes its key there, and waits."""
+    keys: list[str] = []
+
+    async def call(seconds: float = 0, _label: str = "") -> int:
+        keys.append(step_key())
+        await asyncio.sleep(seconds)
+        return len(keys)
+
+    return keys, call
+
+
+# ------------------------------------------------------------ 1 to 3: steps and their keys
+
+
+@simulated
+async def test_a_stored_step_is_not_performed_again_and_one_in_flight_keeps_its_key() -> None:
+    keys, call = recorder()
+    body = zip_(free_call(call).then(free_call(call)), free_call(call, 10))
+    assert await life(body, 5) == SUSPENDED
+    assert len(set(keys)) == 3  # equal steps have different keys
+    in_flight = [key for key in keys if not any(key[:-1] == k[:-1] for k in keys if k != key)]
+    assert await life(body) == (3, 4)
+    assert keys[3:] == in_flight
+    assert await life(body) == (3, 4)  # an ended run returns its stored result
+    assert len(keys) == 4
+
+
+@simulated
+async def test_a_step_in_flight_gets_a_new_key_if_its_arguments_change() -> None:
+    keys, call = recorder()
+    await life(free_call(call, 10, "a"), 1)
+    await life(free_call(call, 10, "b"))
+    assert len(set(keys)) == 2
+
+
+@simulated
+async def test_a_pruned_id_gets_new_keys() -> None:
+    keys, call = recorder()
+    await life(free_call(call))
+    async with outsider() as durable:
+        assert await durable.prune(0) == 1
+    await life(free_call(call))
+    assert len(set(keys)) == 2
+
+
+@pytest.mark.parametrize("send", [free_ask, free_tell])
+@simulated
+async def test_a_persistent_actor_changes_once_for_a_step_that_is_repeated(send: Any) -> None:
+    body = send(BOOK, Note("a", 2)).then(free_ask(BOOK, Read()))
+    assert await life(body, 1) == SUSPENDED  # a tell, too, is not done before it is handled
+    assert await life(body) == ["a"]
+
+
+@pytest.mark.parametrize(("id_", "times"), [(None, 3), ("charge 7", 1)])
+@simulated
+async def test_a_retry_is_a_new_step_unless_the_message_has_an_id(id_: Any, times: int) -> None:
+    ask = free_ask(BOOK, Note("charge"), options=SendOptions(id=id_))
+    with pytest.raises(Timeout):
+        await life(ask.then(free_sleep(2)).timeout(1).retry(2))
+    assert await notes() == ["charge"] * times
+
+
+@dataclass(frozen=True)
+class Quote(Effect[str]):
+    item: str
+
+
+async def _quote(effect: Quote) -> str:
+    return effect.item
+
+
+@pytest.mark.parametrize(
+    "function", [lambda e: e.item, _quote, lambda e: free_call(slow, e.item, 1)]
+)
+@simulated
+async def test_an_effect_of_handlers_is_a_step(function: Any) -> None:
+    body = perform(Quote("tea")).tap(lambda _: free_sleep(10))
+    await life(body, 5, handlers={Quote: function})
+    assert await life(body) == "tea"
+
+
+class Echo(Actor[str]):
+    def on_receive(self, message: str) -> str:
+        if message == "bad":
+            raise ValueError(message)
+        return message
+
+
+@simulated
+async def test_each_kind_of_step_is_stored() -> None:
+    news = topic("news", str)
+
+    @program
+    def main() -> Do[Any, Any]:
+        ref = yield from free_lookup("/echo")
+        said = [(yield from free_ask(ref, "a")), (yield from free_ask(Echo, "b"))]
+        yield from free_publish(news, "c")
+        yield from free_stop(ref).then(free_join(ref)).then(free_sleep(10))
+        return ref, said
+
+    async with ActorSystem() as system, Durable(system, "shop.db", [main]) as durable:
+        echo, heard = await system.spawn(Echo, "echo"), system.messages(news)
+        await durable.start(main(), id="r")
+        assert await anext(heard) == "c"
+        await asyncio.sleep(1)
+        assert not echo.is_alive
+    async with process(main) as durable:  # it has no such actor
+        assert await durable.run(main(), id="r") == (ActorRef.at("/echo"), ["a", "b"])
+
+
+def test_a_tell_that_is_not_handled_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        assert await life(free_tell(BOOK, Knock())) is None
+
+    run()
+    assert "tell /virtual/book/b Knock" in caplog.text
+    assert "was not handled: BusyError" in caplog.text
+
+
+# ------------------------------------------------------------ 4: a replay decides as the run did
+
+
+@simulated
+async def test_a_replay_has_the_same_winners_order_time_and_random_numbers() -> None:
+    seen: list[object] = []
+
+    @program
+    def decide() -> Do[None, Any]:
+        jobs, gate = Queue[str](), Semaphore(1)
+
+        def work(label: str, seconds: float) -> Program[None]:
+            return free_call(slow, label, seconds).bind(lambda x: gate.with_permit(jobs.put(x)))
+
+        yield from gather([work("a", 2), work("b", 1)])
+        order = yield from gather([jobs.get(), jobs.get()])
+        winner = yield from race(free_call(slow, "x", 2), free_call(slow, "y", 1))
+        late = yield from free_call(slow, "z", 2).timeout(1).map(str).lash(lambda _: pure("late"))
+        drawn = yield from zip_(free_now(), free_random(), free_random(), free_uuid(), free_uuid())
+        seen.append((order, winner, late, drawn))
+        assert len(set(drawn)) == 5
+        yield from free_sleep(DAY)
+
+    await life(decide(), 60)
+    await life(decide())
+    first: Any = seen[0]
+    assert seen == [first, first]
+    assert first[:3] == (["b", "a"], "y", "late")
+
+
+def test_a_log_line_is_silent_in_a_replay(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        caplog.clear()
+        body = free_log("warning", "one").then(free_sleep(9)).then(free_log("warning", "two"))
+        await life(body, 1)
+        await life(body)
+        assert caplog.messages == ["one", "two"]
+
+    run()
+
+
+@simulated
+async def test_the_loser_of_a_race_is_withdrawn_before_its_finaliser_starts() -> None:
+    seen: list[str] = []
+
+    async def charge() -> None:
+        try:
+            await asyncio.sleep(DAY)
+        finally:
+            await asyncio.sleep(5)
+            seen.append("charge has ended")
+
+    loser = free_call(charge).on_interrupt(free_call(seen.append, "refund"))
+    await life(race(loser, free_sleep(1)))
+    assert seen == ["charge has ended", "refund"]
+
+
+# ------------------------------------------------------------ 5: time
+
+
+@simulated
+async def test_time_passes_while_the_process_is_down() -> None:
+    began = time.time()
+    await life(free_sleep(3 * DAY), DAY)
+    await asyncio.sleep(DAY)
+    await life(free_sleep(3 * DAY))
+    assert time.time() - began == pytest.approx(3 * DAY, abs=0.1)
+
+
+@simulated
+async def test_overdue_timers_fire_in_the_order_in_which_they_were_due() -> None:
+    timers = race(*(free_sleep(n).then(pure(n)) for n in (20, 10, 30)))
+    body = timers.tap(lambda _: free_call(slow, "next", 5).timeout(6))  # it begins at the resume
+    await life(body, 1)
+    await asyncio.sleep(DAY)
+    assert await life(body) == 10
+
+
+@simulated
+async def test_a_restart_that_lasts_longer_than_a_timeout_fires_it() -> None:
+    keys, call = recorder()
+    await life(free_call(call, 2).timeout(30), 1)
+    await asyncio.sleep(60)
+    with pytest.raises(Timeout):
+        await life(free_call(call, 2).timeout(30))
+    assert len(keys) == 1
+
+
+# ------------------------------------------------------------ 6: shutdown and cancel
+
+
+@simulated
+async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps() -> None:
+    undo = free_ask(BOOK, Note("first")).then(free_sleep(10)).then(free_ask(BOOK, Note("second")))
+    body = free_sleep(DAY).ensure(undo)
+    await life(body, 1)
+    assert await notes() == []
+    async with outsider() as durable:
+        assert await durable.cancel("r")
+    assert await life(body, 1) == SUSPENDED
+    assert await notes() == ["first"]
+    with pytest.raises(RunCancelled, match="'r' was cancelled"):
+        await life(body)
+    assert await notes() == ["first", "second"]
+    async with outsider() as durable:
+        assert (await durable.status("r")).state == "cancelled"
+        assert not await durable.cancel("r")
+
+
+@pytest.mark.parametrize("mode", ["drain", "now"])
+@simulated
+async def test_no_outcome_is_stored_while_the_system_shuts_down(mode: Any) -> None:
+    main = as_main(free_ask(BOOK, Note("a", 60)))
+    system = ActorSystem()
+    async with Durable(system, "shop.db", [main], actors=[Book]) as durable:
+        running = asyncio.ensure_future(durable.run(main(), id="r"))
+        await asyncio.sleep(1)
+        await system.shutdown(mode)
+        with pytest.raises(RunSuspended, match="goes on at the next start"):
+            await running
+    async with process(main) as durable:
+        assert await durable.run(main(), id="r") == 1
+
+
+@simulated
+async def test_a_caller_that_leaves_cancels_nothing() -> None:
+    async with process(main := as_main(free_call(slow, "a", 5))) as durable:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(durable.run(main(), id="r"), 1)
+        await asyncio.sleep(10)
+        assert (await durable.status("r")).state == "succeeded"
+
+
+# ------------------------------------------------------------ 7: signals
+
+
+@simulated
+async def test_signals_wait_and_are_received_once_in_order() -> None:
+    def get(name: str) -> Program[Any, Timeout]:
+        return free_signal(name).timeout(0)  # it is there already
+
+    body = free_sleep(10).then(zip_(get("a"), get("b"), get("a"), free_signal("a")))
+    async with process(main := as_main(body)) as durable:
+        await durable.start(main(), id="r")
+        for name, value in ("a", 1), ("b", (2,)), ("a", 3):
+            await durable.signal("r", name, value)
+    assert await life(body, 60) == SUSPENDED
+    async with process(main) as durable, outsider() as other:
+        await other.signal("r", "a")
+        assert await durable.run(main(), id="r") == (1, (2,), 3, None)
+
+
+@pytest.mark.parametrize(("after", "result"), [(58, "Ada"), (60, "late")])
+@simulated
+async def test_a_signal_wins_if_it_was_stored_before_the_timeout(after: int, result: str) -> None:
+    body = free_signal("ok").timeout(60).lash(lambda _: pure("late"))
+    await life(body, 1)
+    await asyncio.sleep(after)
+    async with outsider() as durable:
+        await durable.signal("r", "ok", "Ada")
+    await asyncio.sleep(DAY)
+    assert await life(body) == result
+
+
+@simulated
+async def test_the_loser_of_a_race_takes_no_signal() -> None:
+    body = race(free_signal("a"), free_sleep(1)).then(free_sleep(5)).then(free_signal("a"))
+    async with process(main := as_main(body)) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(2)
+        await durable.signal("r", "a", 7)
+        assert await durable.run(main(), id="r") == 7
+
+
+@program
+def total(so_far: int) -> Do[int | Again]:
+    number = yield from free_signal("add")
+    return so_far if number is None else Again(total(so_far + number))
+
+
+@simulated
+async def test_again_empties_the_history_and_carries_signals_over() -> None:
+    async with process(total) as durable:
+        await durable.start(total(0), id="r")
+    async with outsider() as durable:
+        for number in 1, 2, 3:
+            await durable.signal("r", "add", number)
+    async with process(total) as durable:
+        await asyncio.sleep(1)
+        events = await durable._journal.events("r")  # pyright: ignore[reportPrivateUsage]
+        assert [event.what for event in events] == ["total(6)"]
+        await durable.signal("r", "add")
+        assert await durable.run(total(0), id="r") == 6
+
+
+@simulated
+async def test_again_carries_a_cancellation_over() -> None:
+    async with process(total) as durable:
+        await durable.start(total(0), id="r")
+    async with outsider() as durable:
+        await durable.signal("r", "add", 1)
+        await durable.cancel("r")
+    async with process(total) as durable:
+        with pytest.raises(RunCancelled):
+            await durable.run(total(0), id="r")
+
+
+# ------------------------------------------------------------ 9: values, and ends
+
+
+@pytest.mark.parametrize("make", [object, lambda: "x" * 2**20])
+@simulated
+async def test_a_value_that_cannot_be_stored_is_a_defect_of_its_step(make: Any) -> None:
+    outcome = await life(free_call(make).exit())
+    assert isinstance(outcome, Died)
+    assert isinstance(outcome.defect, Unencodable)
+
+
+@simulated
+async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None:
+    original = [1]
+    assert await life(free_call(lambda: original).map(lambda got: got is not original))
+
+
+@pytest.mark.parametrize(
+    ("body", "error", "words"),
+    [
+        (free_ask(BOOK, Knock()), BusyError, "0"),
+        (fail("no"), Failed, "no"),
+        (free_call(int, "x"), ValueError, "invalid literal"),
+        (pure(object()), Unencodable, "convert the object"),
+        (perform(Quote("tea")), UnhandledEffect, "Quote"),
+        (pure(None).map(lambda _: step_key()), RuntimeError, "free_call"),
+        (free_spawn(Echo), NoInterpreter, r"virtual\(Class, id\)"),
+        (free_watch(BOOK), NoInterpreter, "durable run cannot perform watch"),
+        (free_ask_stream(BOOK, Read()), NoInterpreter, r"free_ask\(Class, message\)"),
+    ],
+)
+@simulated
+async def test_a_failed_run_raises_as_run_free_does(body: Any, error: Any, words: str) -> None:
+    for _ in "first", "joined":
+        with pytest.raises(error, match=words):
+            await life(body)
+    async with outsider() as durable:
+        assert (await durable.status("r")).state == "failed"
+
+
+def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        async with process(main := as_main(free_sleep(1).then(fail("no")))) as durable:
+            await durable.start(main(), id="r")
+            await durable.signal("r", "typo")
+            await asyncio.sleep(2)
+
+    run()
+    assert "the run 'r' has failed: 'no'" in caplog.text
+    assert "has ended without receiving [\"signal 'typo'\"]" in caplog.text
+
+
+@simulated
+async def test_two_runs_cannot_share_a_semaphore() -> None:
+    main = as_main(Semaphore(1, name="bank").with_permit(free_sleep(1)))
+    async with process(main) as durable:
+        await durable.start(main(), id="a")
+        with pytest.raises(RunStuck, match=r"bank.* as the run 'a' does.*inside the program"):
+            await durable.run(main(), id="b")
+        await durable.run(main(), id="a")
+
+
+# ------------------------------------------------------------ status and prune
+
+
+@simulated
+async def test_status_says_what_a_run_waits_for() -> None:
+    body = zip_(free_signal("ok").timeout(DAY), free_call(slow, "a", 60))
+    async with process(main := as_main(body)) as durable, outsider() as other:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        status = await durable.status("r")
+        assert status == await other.status("r")
+    assert (status.id, status.program, status.state) == ("r", "main()", "running")
+    assert sorted(status.waits) == [
+        "call slow('a', 60)",
+        "signal 'ok'",
+        "timer 86400.0 s, due 2000-01-02 00:00:00 UTC",
+    ]
+
+
+@simulated
+async def test_prune_keeps_young_runs_and_the_replies_that_a_run_may_need() -> None:
+    @program
+    def note(text: str, seconds: float) -> Do[None, Any]:
+        yield from free_ask(BOOK, Note(text), options=SendOptions(id=text))
+        yield from free_sleep(seconds)
+
+    async with process(note) as durable:
+        await durable.run(note("old", 0), id="old")
+        await asyncio.sleep(1)
+        await durable.start(note("needed", 9 * DAY), id="long")
+        await asyncio.sleep(2 * DAY)
+        await durable.run(note("young", 0), id="young")
+        assert await durable.prune(DAY) == 1
+        with pytest.raises(LookupError):
+            await durable.status("old")
+        for text in "old", "needed", "young":
+            await durable.run(note(text, 0), id=f"{text} again")
+    assert await notes() == ["old", "needed", "young", "old"]

@@ -1,0 +1,125 @@
+"""What the tests of durable programs share: one life of a process, and a workload."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from functools import wraps
+from typing import TYPE_CHECKING, Any, ParamSpec
+
+from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
+from effactor.interpreters import Durable, simulate
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+P = ParamSpec("P")
+
+DAY = 86_400
+SUSPENDED = "suspended"
+
+
+class BusyError(Exception):
+    pass
+
+
+@dataclass(frozen=True)
+class Note(Message[int]):
+    text: str
+    seconds: float = 0
+
+
+@dataclass(frozen=True)
+class Knock(Message[int, BusyError]):
+    pass
+
+
+@dataclass(frozen=True)
+class Read(Message[list[str]]):
+    pass
+
+
+class Book(Actor[Note | Knock | Read], persistent="book"):
+    """Not idempotent: a repeated or lost message shows in its notes."""
+
+    def __init__(self) -> None:
+        self.notes: list[str] = []
+
+    @handler
+    async def note(self, message: Note) -> int:
+        await asyncio.sleep(message.seconds)
+        self.notes.append(message.text)
+        return len(self.notes)
+
+    @handler
+    def knock(self, _: Knock) -> int:
+        raise BusyError(len(self.notes))
+
+    @handler
+    def read(self, _: Read) -> list[str]:
+        return self.notes
+
+    def save_state(self) -> list[str]:
+        return self.notes
+
+    def load_state(self, state: list[str]) -> None:
+        self.notes = state
+
+
+async def slow(label: str, seconds: float) -> str:
+    await asyncio.sleep(seconds)
+    return label
+
+
+def as_main(body: Program[Any, Any, Any]) -> Callable[[], Program[Any, Any, Any]]:
+    """Return a version of the program `main`."""
+
+    @program
+    def main() -> Do[Any, Any, Any]:
+        return (yield from body)
+
+    return main
+
+
+@asynccontextmanager
+async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGenerator[Durable]:
+    """A new system that owns the runs of a file."""
+    async with (
+        ActorSystem("shop") as system,
+        Durable(system, path, programs, actors=[Book], **more) as durable,
+    ):
+        yield durable
+
+
+@asynccontextmanager
+async def outsider(*programs: Any, path: Any = "shop.db") -> AsyncGenerator[Durable]:
+    """A process that does not own the runs."""
+    async with ActorSystem("web") as system:
+        yield Durable(system, path, programs)
+
+
+async def life(body: Program[Any, Any, Any], seconds: float | None = None, **more: Any) -> Any:
+    """Run *body* as the run "r" to its end, or shut down after some seconds."""
+    async with process(main := as_main(body), **more) as durable:
+        running = asyncio.ensure_future(durable.run(main(), id="r"))
+        await asyncio.wait([running], timeout=seconds)
+        return SUSPENDED if running.cancel() else running.result()
+
+
+def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+    """Run a test in virtual time, on the real SQL in memory, in three orders."""
+
+    @wraps(test)
+    def run(*args: P.args, **kwargs: P.kwargs) -> None:
+        async def scenario() -> bool:
+            await test(*args, **kwargs)
+            return True
+
+        for seed in range(3):
+            ended = simulate(scenario, seed, jitter=0)
+            if ended.error is not None:
+                raise ended.error
+            assert ended.value
+
+    return run
