@@ -509,3 +509,22 @@ async def test_prune_keeps_young_runs_and_the_replies_that_a_run_may_need() -> N
         for text in "old", "needed", "young":
             await durable.run(note(text, 0), id=f"{text} again")
     assert await notes() == ["old", "needed", "young", "old"]
+
+
+@simulated
+async def test_a_shared_object_is_stored_by_its_name() -> None:
+    class Client:
+        pass
+
+    @program
+    def main(client: Client) -> Do[Client]:
+        yield from free_call(bool, client).then(free_sleep(10))
+        return client
+
+    async with process(main, shared={"bank": (client := Client())}) as durable:
+        await durable.start(main(client), id="r")
+        await asyncio.sleep(1)
+    async with outsider(main) as durable:
+        assert "add 'bank' to Durable(shared=...)" in str((await durable.check())["r"])
+    async with process(main, shared={"bank": (client := Client())}) as durable:
+        assert await durable.run(main(client), id="r") is client

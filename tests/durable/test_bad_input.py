@@ -1,0 +1,207 @@
+"""Wrong arguments and unusable files: one clear error each, and nothing stored is lost."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from contextlib import closing
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import DAY, Book, Note, as_main, life, outsider, process, simulated
+
+from effactor import (
+    ActorSystem,
+    Do,
+    free_ask,
+    free_call,
+    free_signal,
+    free_sleep,
+    free_tell,
+    program,
+    pure,
+    virtual,
+)
+from effactor.errors import StoreFailed, Unencodable
+from effactor.interpreters import Durable
+from effactor_interpreters.durable import driver, interpreter, performer
+from effactor_interpreters.storage import database
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+@program
+def order(item: object, count: int = 1) -> Do[object]:
+    yield from free_sleep(DAY * count)
+    return item
+
+
+@program
+def refund(item: object) -> Do[object]:
+    return (yield from pure(item))
+
+
+async def join_another(durable: Any, other: Any) -> None:
+    await durable.start(order("tea"), id="7")
+    await durable.start(other, id="7")
+
+
+async def signal_too_late(durable: Any) -> None:
+    await durable.run(refund("tea"), id="7")
+    await durable.signal("7", "ok")
+
+
+@pytest.mark.parametrize(
+    ("wrong", "error", "words"),
+    [
+        (lambda d: join_another(d, order("jam")), ValueError, r"order\('tea'\), not to order\('j"),
+        (lambda d: join_another(d, refund("tea")), ValueError, "not to refund.*use another id"),
+        (lambda d: d.run(as_main(pure(1))(), id="7"), ValueError, r"programs \(order, refund\)"),
+        (lambda d: d.run(order(1).timeout(1), id="7"), TypeError, "move what surrounds the call"),
+        (lambda d: d.run(order, id="7"), TypeError, "call it"),
+        (lambda d: d.run(order(object()), id="7"), Unencodable, "convert the object"),
+        (lambda d: d.run(order(1), id=7), TypeError, r"id must be a string, got 7; write str"),
+        (lambda d: d.run(order(1), id=""), ValueError, "not empty"),
+        (lambda d: d.signal("8", "ok"), LookupError, "no run with the id '8'"),
+        (lambda d: d.cancel("8"), LookupError, "no run with the id '8'"),
+        (lambda d: d.status("8"), LookupError, "no run with the id '8'"),
+        (signal_too_late, LookupError, "'7' has ended"),
+        (lambda d: d.prune(-1), ValueError, "older_than must be"),
+        (lambda d: d.__aenter__(), RuntimeError, "open already"),
+    ],
+)
+@simulated
+async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> None:
+    async with process(order, refund) as durable:
+        with pytest.raises(error, match=words):
+            await wrong(durable)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error", "words"),
+    [
+        ({"system": None}, TypeError, "system must be an ActorSystem"),
+        ({"where": 5}, TypeError, "where must be the path of a file"),
+        ({"where": ":memory:"}, ValueError, "where must be the path of a file"),
+        ({"programs": order}, TypeError, "a list of functions with @program"),
+        ({"programs": [order(1)]}, TypeError, "not called"),
+        ({"programs": [as_main(pure(1)), as_main(pure(2))]}, ValueError, "two programs"),
+        ({"handlers": {int: str}}, TypeError, "a subclass of Effect"),
+        ({"shared": [1]}, TypeError, "shared must be a dict"),
+    ],
+)
+@simulated
+async def test_wrong_arguments(arguments: Any, error: type[Exception], words: str) -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(error, match=words):
+            Durable(**{"system": system, "where": "shop.db", "programs": [], **arguments})
+
+
+@simulated
+async def test_a_run_needs_an_owner() -> None:
+    async with outsider(order) as durable:
+        with pytest.raises(RuntimeError, match="not open; call it inside of"):
+            await durable.start(order(1), id="7")
+
+
+# ------------------------------------------------------------ real files
+
+
+@pytest.fixture
+def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A path; and less patience with it."""
+    monkeypatch.setattr(database, "PATIENCE", 0.01)
+    monkeypatch.setattr(interpreter, "_POLL", 0.005)
+    monkeypatch.setattr(driver, "PAUSE", 0.005)
+    monkeypatch.setattr(performer, "PAUSE", 0.005)
+    return tmp_path / "shop.db"
+
+
+def execute(file: Path, sql: str) -> None:
+    with closing(sqlite3.connect(file)) as db:
+        db.executescript(sql)
+
+
+@pytest.mark.parametrize("kind", ["text", "other", "newer"])
+async def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str) -> None:
+    if kind == "text":
+        file.write_text("orders\n" * 100)
+    elif kind == "other":
+        execute(file, "CREATE TABLE runs (x)")
+    else:
+        await life(pure(1), path=file)
+        execute(file, "PRAGMA user_version = 2")
+    before = file.read_bytes()
+    words = "has format 2.*upgrade" if kind == "newer" else "not a file of effactor"
+    with pytest.raises(StoreFailed, match=words):
+        await life(pure(1), path=file)
+    assert file.read_bytes() == before
+
+
+async def test_a_missing_folder(file: Path) -> None:
+    with pytest.raises(StoreFailed, match="check that its folder exists"):
+        await life(pure(1), path=file / "shop.db")
+
+
+async def test_the_next_owner_waits_but_not_for_ever(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (link := file.with_name("link.db")).symlink_to(file)
+    async with process(main := as_main(free_signal("go")), path=file) as durable:
+        await durable.start(main(), id="r")
+        with monkeypatch.context() as patch:
+            patch.setattr(interpreter, "PATIENCE", 0.02)
+            with pytest.raises(StoreFailed, match="another Durable owns its runs"):
+                await life(pure(1), path=link)
+        following = asyncio.ensure_future(life(free_signal("go"), path=file))
+        await asyncio.sleep(0.02)
+    async with outsider(path=file) as other:
+        await other.signal("r", "go", 7)
+    assert await following == 7
+
+
+async def test_the_owner_notices_the_signal_of_another_connection(file: Path) -> None:
+    async with process(main := as_main(free_signal("go")), path=file) as durable:
+        await durable.start(main(), id="r")
+        async with outsider(path=file) as other:
+            await other.signal("r", "go", 7)
+        assert await durable.run(main(), id="r") == 7
+
+
+@pytest.mark.parametrize("fault", ["locked", "full"])
+async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -> None:
+    calls: list[None] = []
+
+    def fails() -> str:
+        calls.append(None)
+        if fault == "locked":
+            other.execute("BEGIN IMMEDIATE")
+        else:
+            own.execute("PRAGMA max_page_count = 1")  # as many as it has: SQLite's own full disk
+        return "x" * 50_000
+
+    async with process(main := as_main(free_call(fails).map(len)), path=file) as durable:
+        own: Any = durable._database._connection  # pyright: ignore[reportPrivateUsage]
+        with closing(sqlite3.connect(file, isolation_level=None)) as other:
+            with pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"):
+                await durable.run(main(), id="r")
+        own.execute("PRAGMA max_page_count = 1000000")
+        assert await durable.run(main(), id="r") == 50_000
+    assert len(calls) == 1
+
+
+@pytest.mark.parametrize("send", [free_ask, free_tell])
+async def test_a_step_waits_for_the_store_of_its_actor(
+    file: Path, send: Any, caplog: pytest.LogCaptureFixture
+) -> None:
+    book, store = virtual(Book, "b"), file.with_name("actors.db")
+    main = as_main(send(book, Note("a")).then(free_ask(book, Note("b"))))
+    async with process(main, path=file, store=store) as durable:
+        with closing(sqlite3.connect(store, isolation_level=None)) as other:
+            other.execute("BEGIN IMMEDIATE")
+            await durable.start(main(), id="r")
+            async with asyncio.timeout(30):
+                while "is tried again" not in caplog.text:  # noqa: ASYNC110
+                    await asyncio.sleep(0.001)
+        assert await durable.run(main(), id="r") == 2
