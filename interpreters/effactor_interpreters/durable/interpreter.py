@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from contextlib import AsyncExitStack, suppress
 from contextvars import copy_context
 from dataclasses import replace
@@ -23,9 +24,10 @@ from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.virtual.registry import register
 from effactor_interpreters.storage.database import PATIENCE
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable, Mapping
+    from collections.abc import Callable, Coroutine, Iterable
     from os import PathLike
 
     from effactor.programs._durability import Again
@@ -84,7 +86,8 @@ class Durable:
     ) -> None:
         check_type("Durable", "system", system, ActorSystem, "an ActorSystem")
         self._system = inner = system_of(system)
-        self._values = inner.values.sharing(shared)
+        check_type("Durable", "shared", shared, Mapping | None, "a dict from names to objects")
+        self._values = Values(inner.renames, shared or {})
         self._programs = Programs("Durable", programs, self._values)
         performer = Performer(system, {} if handlers is None else handlers, self._values)
         self._database = inner.database("Durable", "where", where)

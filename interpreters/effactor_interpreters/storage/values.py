@@ -318,9 +318,15 @@ def _where_raised(error: BaseException) -> list[str]:
 
 
 class Values:
-    """Encodes and decodes what is stored. `renames` has the class for each former name."""
+    """Encodes and decodes what is stored.
 
-    def __init__(self, renames: Mapping[str, type[Any]] | None = None) -> None:
+    `renames` has the class for each former name. An object of `shared` is stored as its name.
+    """
+
+    def __init__(
+        self, renames: Mapping[str, type[Any]] | None = None, shared: Mapping[str, object] = {}
+    ) -> None:
+        self._shared, self._shared_as = dict(shared), {id(v): name for name, v in shared.items()}
         example = 'a mapping such as {"shop.old.Order": Order}'
         check_type("ActorSystem", "renames", renames, Mapping | None, example)
         self.renames: dict[str, type[Any]] = {}
@@ -396,6 +402,8 @@ class Values:
             return value
         if id(value) in outer or len(outer) > _DEEPEST:
             raise RecursionError(f"it contains itself, or has over {_DEEPEST} levels; flatten it")
+        if id(value) in self._shared_as:
+            return {"$shared": self._shared_as[id(value)]}
         plain = partial(self._plain, outer=(*outer, id(value)), defect=defect)
         if cls is list:
             return [*map(plain, value)]
@@ -470,6 +478,10 @@ class Values:
             return data
         if tag in _READERS:
             return _READERS[tag](data[tag])
+        if tag == "$shared":
+            if data[tag] not in self._shared:
+                raise LookupError(f"add {quoted(data[tag])} to Durable(shared=...)")
+            return self._shared[data[tag]]
         if (cls := self._classes.get(tag[1:]) or self._class(tag[1:])) is None:
             way = f"import its module, or add ActorSystem(renames={{{tag[1:]!r}: NewClass}})"
             raise LookupError(f"no class {tag[1:]} is loaded; {way}")
@@ -482,6 +494,8 @@ class Values:
             return hex(value) if cls is int else ascii(value + 0.0 if cls is float else value)
         if id(value) in outer or len(outer) > _DEEPEST:
             return "..."
+        if id(value) in self._shared_as:
+            return f"<{self._shared_as[id(value)]}>"
         outer = (*outer, id(value))
         try:
             if cls in _COLLECTIONS:

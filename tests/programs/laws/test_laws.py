@@ -11,9 +11,11 @@ from hypothesis import strategies as st
 from law_suite.interpreter import Interpreter
 from law_suite.law import Law
 from law_suite.suite import program_laws
+from lives import life
 from worlds import ONE_OF_EACH
 
 from effactor import Program, free_call, free_log, free_now, free_random, free_self
+from effactor.interpreters import simulate
 from effactor.programs import Exit
 
 if TYPE_CHECKING:
@@ -35,6 +37,17 @@ def within(world: World) -> Interpreter:
     return interpret
 
 
+def journalled(program: Program[Any, Any]) -> Exit[Any, Any]:
+    """Run it durably. No restart: the handlers of the laws have state, which a replay changes."""
+    exits: list[Exit[Any, Any]] = []
+
+    async def scenario() -> None:
+        await life(program.exit().map(exits.append))
+
+    assert simulate(scenario, jitter=0).error is None
+    return exits[0]
+
+
 def seven() -> int:
     return 7
 
@@ -54,6 +67,7 @@ operations: st.SearchStrategy[Program[Any, Any]] = st.sampled_from(
 INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
     "virtual": (program_laws(virtual, waits=False), 6),
     "stepping": (program_laws(stepping), 4),
+    "durable": (program_laws(journalled, operations=st.just(free_call(seven))), 2),
     # Their programs ask no actors, so the other worlds would do the same.
     **{each.name: (program_laws(within(each), operations=operations), 3) for each in ONE_OF_EACH},
 }
