@@ -68,7 +68,7 @@ async def test_a_safe_change(before: Any, after: Any) -> None:
         (version(call(0).then(call(1))), r"event 1 .* is call str\(1\), but .* call str\(0\);"),
         (version(pure(None)), r"is call str\(1\), but this code waits for timer 5"),
         (version(call(9)), r"waits for call str\(9\); restore the code"),
-        (call(1), "but this code has ended: Succeeded"),
+        (call(1), r"event 2 .* is call slow\('2', 1\)"),
     ],
     ids=["inserted", "removed", "changed", "ended"],
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any
 
 import pytest
@@ -152,7 +153,7 @@ async def _quote(effect: Quote) -> str:
 
 
 @pytest.mark.parametrize(
-    "function", [lambda e: e.item, _quote, lambda e: free_call(slow, e.item, 1)]
+    "function", [attrgetter("item"), _quote, lambda e: free_call(slow, e.item, 1)]
 )
 @simulated
 async def test_an_effect_of_handlers_is_a_step(function: Any) -> None:
@@ -342,7 +343,7 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
     def get(name: str) -> Program[Any, Timeout]:
         return free_signal(name).timeout(0)  # it is there already
 
-    body = free_sleep(10).then(zip_(get("a"), get("b"), get("a"), free_signal("a")))
+    body = free_sleep(10).then(gather([*map(get, "aba"), free_signal("a")], concurrency=1))
     async with process(main := as_main(body)) as durable:
         await durable.start(main(), id="r")
         for name, value in ("a", 1), ("b", (2,)), ("a", 3):
@@ -350,7 +351,7 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
     assert await life(body, 60) == SUSPENDED
     async with process(main) as durable, outsider() as other:
         await other.signal("r", "a")
-        assert await durable.run(main(), id="r") == (1, (2,), 3, None)
+        assert await durable.run(main(), id="r") == [1, (2,), 3, None]
 
 
 @pytest.mark.parametrize(("after", "result"), [(58, "Ada"), (60, "late")])
@@ -457,7 +458,7 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
             await asyncio.sleep(2)
 
     run()
-    assert "the run 'r' has failed: 'no'" in caplog.text
+    assert "the run 'r' has failed: str: no" in caplog.text
     assert "has ended without receiving [\"signal 'typo'\"]" in caplog.text
 
 

@@ -6,11 +6,11 @@ import asyncio
 import logging
 import math
 from collections.abc import Mapping
-from copy import copy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._arguments import check_callable, check_type
+from effactor._quoting import error_text
 from effactor.actors._envelope import SendOptions
 from effactor.errors import MailboxFull, StoreFailed, UnhandledEffect
 from effactor.programs._durability import current_key
@@ -18,8 +18,8 @@ from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._program import pure
-from effactor.programs._structure import is_program
 from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -76,15 +76,16 @@ class Performer:
         kind: type[Any] = type(operation)
         if kind is Perform:
             return pure(operation.effect).bind(self._handled)
-        if kind in {Ask, Tell, AskEphemeral}:
-            options = operation.options or SendOptions(id=key)
-            options = options if options.id else replace(options, id=key)
-            if kind is Tell:  # a mailbox dies with the process: wait until it is handled
-                return Ask(operation.ref, operation.message, math.inf, options)
-            operation = copy(operation)
-            operation.options = options
-        program: Program[Any, Any] = operation
-        return program
+        if kind not in {Ask, Tell, AskEphemeral}:
+            return cast("Program[Any, Any]", operation)
+        message, options = operation.message, operation.options or SendOptions(id=key)
+        options = options if options.id else replace(options, id=key)
+        if kind is AskEphemeral:
+            return AskEphemeral(operation.actor, message, operation.time_limit, options)
+        # A mailbox dies with the process, so a tell waits until it is handled.
+        return Ask(
+            operation.ref, message, operation.time_limit if kind is Ask else math.inf, options
+        )
 
     def _handled(self, effect: Any) -> Program[Any, Any]:
         handlers = (each for kind, each in self._handlers.items() if isinstance(effect, kind))
@@ -106,5 +107,5 @@ def _told(key: str, error: object) -> Exit[None, Any]:
     if isinstance(error, MailboxFull):
         return Died(error)
     if error is not None:
-        LOG.error("the message of the step %s was not handled: %s", key, error)
+        LOG.error("the message of the step %s was not handled: %s", key, error_text(error))
     return Succeeded(None)
