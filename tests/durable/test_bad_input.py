@@ -28,6 +28,7 @@ from effactor_interpreters.durable import driver, interpreter, performer
 from effactor_interpreters.storage import database
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from pathlib import Path
 
 
@@ -52,25 +53,25 @@ async def signal_too_late(durable: Any) -> None:
     await durable.signal("7", "ok")
 
 
-@pytest.mark.parametrize(
-    ("wrong", "error", "words"),
-    [
-        (lambda d: join_another(d, order("jam")), ValueError, r"order\('tea'\), not to order\('j"),
-        (lambda d: join_another(d, refund("tea")), ValueError, "not to refund.*use another id"),
-        (lambda d: d.run(as_main(pure(1))(), id="7"), ValueError, r"programs \(order, refund\)"),
-        (lambda d: d.run(order(1).timeout(1), id="7"), TypeError, "move what surrounds the call"),
-        (lambda d: d.run(order, id="7"), TypeError, "call it"),
-        (lambda d: d.run(order(object()), id="7"), Unencodable, "convert the object"),
-        (lambda d: d.run(order(1), id=7), TypeError, r"id must be a string, got 7; write str"),
-        (lambda d: d.run(order(1), id=""), ValueError, "not empty"),
-        (lambda d: d.signal("8", "ok"), LookupError, "no run with the id '8'"),
-        (lambda d: d.cancel("9"), LookupError, "no run with the id '9'"),
-        (lambda d: d.status("8"), LookupError, "'8'; start it first"),
-        (signal_too_late, LookupError, "'7' has ended"),
-        (lambda d: d.prune(-1), ValueError, "older_than must be"),
-        (lambda d: d.__aenter__(), RuntimeError, "open already"),
-    ],
-)
+WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
+    (lambda d: join_another(d, order("jam")), ValueError, r"order\('tea'\), not to order\('j"),
+    (lambda d: join_another(d, refund("tea")), ValueError, "not to refund.*use another id"),
+    (lambda d: d.run(as_main(pure(1))(), id="7"), ValueError, r"programs \(order, refund\)"),
+    (lambda d: d.run(order(1).timeout(1), id="7"), TypeError, "move what surrounds the call"),
+    (lambda d: d.run(order, id="7"), TypeError, "call it"),
+    (lambda d: d.run(order(object()), id="7"), Unencodable, "convert the object"),
+    (lambda d: d.run(order(1), id=7), TypeError, r"id must be a string, got 7; write str"),
+    (lambda d: d.run(order(1), id=""), ValueError, "not empty"),
+    (lambda d: d.signal("8", "ok"), LookupError, "no run with the id '8'"),
+    (lambda d: d.cancel("9"), LookupError, "no run with the id '9'"),
+    (lambda d: d.status("8"), LookupError, "'8'; start it first"),
+    (signal_too_late, LookupError, "'7' has ended"),
+    (lambda d: d.prune(-1), ValueError, "older_than must be"),
+    (lambda d: d.__aenter__(), RuntimeError, "open already"),
+]
+
+
+@pytest.mark.parametrize(("wrong", "error", "words"), WRONG)
 @simulated
 async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> None:
     async with process(order, refund) as durable:
@@ -94,8 +95,9 @@ async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> N
 @simulated
 async def test_wrong_arguments(arguments: Any, error: type[Exception], words: str) -> None:
     async with ActorSystem() as system:
+        right: Any = {"system": system, "where": "shop.db", "programs": []}
         with pytest.raises(error, match=words):
-            Durable(**{"system": system, "where": "shop.db", "programs": [], **arguments})
+            Durable(**right | arguments)
 
 
 @simulated
@@ -124,18 +126,18 @@ def execute(file: Path, sql: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["text", "other", "newer"])
-async def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str) -> None:
+def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str) -> None:
     if kind == "text":
         file.write_text("orders\n" * 100)
     elif kind == "other":
         execute(file, "CREATE TABLE runs (x)")
     else:
-        await life(pure(1), path=file)
+        asyncio.run(life(pure(1), path=file))
         execute(file, "PRAGMA user_version = 2")
     before = file.read_bytes()
     words = "has format 2.*upgrade" if kind == "newer" else "not a file of effactor"
     with pytest.raises(StoreFailed, match=words):
-        await life(pure(1), path=file)
+        asyncio.run(life(pure(1), path=file))
     assert file.read_bytes() == before
 
 
@@ -183,9 +185,11 @@ async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -
 
     async with process(main := as_main(free_call(fails).map(len)), path=file) as durable:
         own: Any = durable._database._connection  # pyright: ignore[reportPrivateUsage]
-        with closing(sqlite3.connect(file, isolation_level=None)) as other:
-            with pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"):
-                await durable.run(main(), id="r")
+        with (
+            closing(sqlite3.connect(file, isolation_level=None)) as other,
+            pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"),
+        ):
+            await durable.run(main(), id="r")
         own.execute("PRAGMA max_page_count = 1000000")
         assert await durable.run(main(), id="r") == 50_000
     assert len(calls) == 1

@@ -33,9 +33,10 @@ def late(number: int, seconds: float) -> Program[Any]:
     return free_call(slow, str(number), seconds).timeout(5).attempt()
 
 
-def version(
-    one: Any = call(1), two: Any = gather([late(2, 1), late(3, 9)]), rest: Any = free_sleep(DAY)
-) -> Any:
+ONE, TWO, REST = call(1), gather([late(2, 1), late(3, 9)]), free_sleep(DAY)
+
+
+def version(one: Any = ONE, two: Any = TWO, rest: Any = REST) -> Any:
     return one.then(two).then(rest).then(pure("done"))
 
 
@@ -131,7 +132,7 @@ async def test_a_new_parameter_with_a_default_changes_only_new_runs() -> None:
         await asyncio.sleep(1)
 
     @program
-    def order(item: str, checked: bool = False) -> Do[str]:  # type: ignore[no-redef]
+    def order(item: str, *, checked: bool = False) -> Do[str]:  # type: ignore[no-redef]
         yield from (call(0) if checked else pure("")).then(call(1)).then(free_sleep(DAY))
         return item
 

@@ -152,9 +152,11 @@ async def _quote(effect: Quote) -> str:
     return effect.item
 
 
-@pytest.mark.parametrize(
-    "function", [attrgetter("item"), _quote, lambda e: free_call(slow, e.item, 1)]
-)
+def _quote_later(effect: Quote) -> Program[str]:
+    return free_call(slow, effect.item, 1)
+
+
+@pytest.mark.parametrize("function", [attrgetter("item"), _quote, _quote_later])
 @simulated
 async def test_an_effect_of_handlers_is_a_step(function: Any) -> None:
     body = perform(Quote("tea")).tap(lambda _: free_sleep(10))
@@ -184,7 +186,9 @@ async def test_each_kind_of_step_is_stored() -> None:
     async with ActorSystem() as system, Durable(system, "shop.db", [main]) as durable:
         echo, heard = await system.spawn(Echo, "echo"), system.messages(news)
         await durable.start(main(), id="r")
-        assert await anext(heard) == "c"
+        async for message in heard:
+            assert message == "c"
+            break
         await asyncio.sleep(1)
         assert not echo.is_alive
     async with process(main) as durable:  # it has no such actor
@@ -296,7 +300,7 @@ async def test_a_restart_that_lasts_longer_than_a_timeout_fires_it() -> None:
 @simulated
 async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps() -> None:
     undo = free_ask(BOOK, Note("first")).then(free_sleep(10)).then(free_ask(BOOK, Note("second")))
-    body = free_sleep(DAY).ensure(undo)
+    body = free_sleep(DAY).ensure(undo.attempt())
     await life(body, 1)
     assert await notes() == []
     async with outsider() as durable:

@@ -230,3 +230,28 @@ def test_only_programs_are_stepped() -> None:
     with pytest.raises(TypeError, match="step: program must be a Program, got 3"):
         step(3)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     assert Ask in {type(request.operation) for request in step(add("x", "y")).requests}
+
+
+def test_on_request_sees_each_request_and_may_complete_it_at_once() -> None:
+    seen: list[Request] = []
+
+    def take(request: Request) -> None:
+        seen.append(request)
+        if len(seen) == 1:
+            request.answer(1)
+        elif len(seen) == 2:
+            request.fail("no")
+        elif len(seen) == 3:
+            raise KeyError(3)
+        elif len(seen) == 4:
+            request.answer()  # the timer, before the program that it limits has begun
+
+    parts = [free_call(int), free_call(int), free_call(int), free_call(int).timeout(1)]
+    stepping = step(gather([part.exit() for part in [*parts, free_call(int)]], concurrency=1), take)
+    assert stepping.requests == (seen[-1],)
+    seen[-1].answer(5)
+    assert isinstance(stepping.outcome, Succeeded)
+    assert " ".join(map(repr, stepping.outcome.value)) == (
+        "Succeeded(value=1) FailedWith(error='no') Died(defect=KeyError(3)) "
+        "FailedWith(error=Timeout(1, 'call')) Succeeded(value=5)"
+    )

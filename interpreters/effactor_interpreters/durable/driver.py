@@ -13,7 +13,7 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
-from effactor._quoting import error_text, quoted
+from effactor._quoting import class_of, error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._durability import Again
 from effactor.programs._exits import Died, Interrupted, Succeeded
@@ -230,7 +230,7 @@ class Driver:
         assert machine.outcome is not None
         body = values.dumps_exit(machine.outcome)
         outcome = values.loads_exit(body)  # a result that cannot be stored is a defect by now
-        state = {Succeeded: "succeeded", Interrupted: "cancelled"}.get(type(outcome), "failed")
+        state = {Succeeded: "succeeded", Interrupted: "cancelled"}.get(class_of(outcome), "failed")
         error = error_of(outcome)
         reason = error_text(error) if state == "failed" else ""
         end = Event(self._journal.now(), "end", state, reason, body)

@@ -22,7 +22,7 @@ from uuid import UUID
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
 from effactor.errors import NoInterpreter, RunStuck, Undecodable
 from effactor.programs import _environment as environment
 from effactor.programs._durability import Signal, current_key
@@ -101,7 +101,7 @@ class Machine(Contents):
         self._open: defaultdict[str, dict[str, Request]] = defaultdict(dict)  # by name, and key
         self._counts: Counter[str] = Counter()
         self._timers: list[tuple[float, int, str]] = []  # a heap of due time, number and key
-        self._signals: defaultdict[str, deque[Event]] = defaultdict(deque)
+        self._received: defaultdict[str, deque[Event]] = defaultdict(deque)
         self._cancel: list[Event] = []
         self._problem = ""
         start, *rest = events
@@ -148,7 +148,7 @@ class Machine(Contents):
 
     def _take(self, event: Event) -> None:
         if event.kind == "signal":
-            self._signals[event.key].append(event)
+            self._received[event.key].append(event)
             self._deliver(event.key)
         elif event.kind == "cancel":
             self._cancel = [event]
@@ -179,7 +179,7 @@ class Machine(Contents):
                 request.settle(self._values.loads_exit(event.body))
 
     def _deliver(self, signal: str) -> None:
-        name, signals = f"signal {signal}", self._signals[signal]
+        name, signals = f"signal {signal}", self._received[signal]
         if signals and name in self._open:
             try:
                 value = self._values.loads(signals.popleft().body)
@@ -192,7 +192,7 @@ class Machine(Contents):
 
     def _admit(self, request: Request) -> None:
         operation = request.operation
-        kind: type[Any] = type(operation)
+        kind = class_of(operation)
         if kind in _STEPS:
             name, arguments = _STEPS[kind](operation, self._values.name)
             self.new[self._keep(f"{name} {self._values.digest(arguments)}", request)] = request
@@ -274,7 +274,7 @@ class Machine(Contents):
 
     def unread(self) -> list[Event]:
         """Return the signals that the program has not received, and its cancellation."""
-        return [event for events in self._signals.values() for event in events] + self._cancel
+        return [event for events in self._received.values() for event in events] + self._cancel
 
     def waits(self) -> list[str]:
         """Say what the program waits for; at most 20 things."""

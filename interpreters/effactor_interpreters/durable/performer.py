@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._arguments import check_callable, check_type
-from effactor._quoting import error_text
+from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
-from effactor.errors import MailboxFull, StoreFailed, UnhandledEffect
+from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, UnhandledEffect
 from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
@@ -60,7 +60,7 @@ class Performer:
             if system.closing:
                 break
             error = error_of(outcome)
-            cause = getattr(error, "cause", error)
+            cause = error.cause if isinstance(error, HandlerFailed) else None
             if not isinstance(cause, StoreFailed):
                 return self._values.dumps_exit(
                     _told(key, error) if type(operation) is Tell else outcome
@@ -73,7 +73,7 @@ class Performer:
         raise asyncio.CancelledError
 
     def _program(self, key: str, operation: Any) -> Program[Any, Any]:
-        kind: type[Any] = type(operation)
+        kind = class_of(operation)
         if kind is Perform:
             return pure(operation.effect).bind(self._handled)
         if kind not in {Ask, Tell, AskEphemeral}:
