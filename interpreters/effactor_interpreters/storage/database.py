@@ -198,6 +198,10 @@ class Database:
         """Wait for the transactions, and close the file. A later transaction opens it again."""
         while self._writer is not None and not self._writer.done():
             await asyncio.wait([self._writer])
+        self.disconnect()
+
+    def disconnect(self) -> None:
+        """Close the file at once."""
         if self._thread is not None:
             self._thread.shutdown()
         if self._connection is not None:

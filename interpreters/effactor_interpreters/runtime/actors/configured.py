@@ -410,9 +410,8 @@ def configured(
 ) -> ConfiguredCell:
     """Make a cell with configuration for an actor that *factory* has made."""
     cell = ConfiguredCell(system, actor, parent, path)
-    configuration = Configuration(
-        props, Persistence(cell) if actor.__effactor_persistent__ else None
-    )
+    persistence = Persistence(cell) if actor.__effactor_persistent__ else None
+    configuration = Configuration(props, persistence)
     configuration.policy = policy_of(cell, actor.stop_policy())
     if props.dispatcher:
         configuration.dispatcher = system.dispatchers.find(props.dispatcher, cell)

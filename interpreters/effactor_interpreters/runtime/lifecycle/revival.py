@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from effactor.actors._ref import forget_methods
 from effactor.actors._spawn_options import DEFAULT
-from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import watches_of
 
 if TYPE_CHECKING:
@@ -41,11 +40,11 @@ class Bystanders:
 def can_revive(cell: Cell) -> bool:
     """Tell whether an actor, which may have stopped, is one that may come back by itself.
 
-    Parts of a pool or router, virtual actors and ephemeral children cannot come back. An actor
-    cannot come back either if the actor that would start it has stopped.
+    Parts of a pool or router and ephemeral children cannot come back. An actor cannot come back
+    either if the actor that would start it has stopped. A virtual one does with its next message.
     """
     cold_state = cell.cold_state_made
-    if cell.front is not cell or host_of(cell) is not None or cell.system.closing:
+    if cell.front is not cell or cell.system.closing:
         return False
     if cold_state is not None and cold_state.ephemeral:
         return False

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, HandlerFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
@@ -34,13 +34,8 @@ SLOW: Final = "a subscriber of a topic is too slow"
 UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
-UNSTORED: Final = "a persistent actor could not take them"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
-_WORTH_A_WARNING: Final[dict[type[AskFailed], str]] = {
-    Unhandled: UNHANDLED,
-    HandlerFailed: UNSTORED,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +130,7 @@ def refuse(
         tell_of_drop(envelope, error)
     if reply is None:
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
-        lost = _WORTH_A_WARNING.get(type(error), "")
+        lost = {Unhandled: UNHANDLED, HandlerFailed: FAILED}.get(class_of(error), "")
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
     elif type(error) is HandlerFailed and not reply.done():
         handler_failed(reply, error.cause)

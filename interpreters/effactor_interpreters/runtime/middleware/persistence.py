@@ -38,7 +38,6 @@ from effactor_interpreters.runtime.messages.outcomes import is_declared
 if TYPE_CHECKING:
     from sqlite3 import Connection
 
-    from effactor.actors._actor import Actor
     from effactor.actors._middleware import MiddlewareContext, Next
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -51,48 +50,35 @@ ATTEMPTS: Final = 100
 
 def _load(name: str, id_: str, db: Connection) -> tuple[int, str | None, str | None, str | None]:
     """Return the version, the state, and the message and reply that this id had before."""
-    query = (
-        "SELECT version, state, message, body FROM actors LEFT JOIN replies"
-        " ON replies.name = actors.name AND id = ? WHERE actors.name = ?"
-    )
+    query = """SELECT version, state, message, body FROM actors LEFT JOIN replies
+        ON replies.name = actors.name AND id = ? WHERE actors.name = ?"""
     return db.execute(query, (id_, name)).fetchone() or (0, None, None, None)
 
 
 def _save(name: str, version: int, state: str, reply: tuple[Any, ...], db: Connection) -> bool:
     """Store a state and a reply, unless *version* is not the latest any more."""
-    change = (
-        "INSERT INTO actors VALUES (?, ?, ?) ON CONFLICT (name) DO UPDATE"
-        " SET version = excluded.version, state = excluded.state WHERE version = ?"
-    )
-    has_won = db.execute(change, (name, version + 1, state, version)).rowcount == 1
-    if has_won:
+    change = """INSERT INTO actors VALUES (?, ?, ?) ON CONFLICT (name) DO UPDATE
+        SET version = excluded.version, state = excluded.state WHERE version = ?"""
+    if has_won := db.execute(change, (name, version + 1, state, version)).rowcount == 1:
         db.execute("INSERT INTO replies VALUES (?, ?, ?, ?, ?)", (name, *reply))
     return has_won
 
 
-def check(
-    system: System, actor: Actor[Any], parent: Cell | None, path: str, *, alone: bool
-) -> None:
-    """Refuse an actor of a persistent class that could not find its state again."""
-    kind = type(actor).__name__
-    # A virtual actor's id may have the mark of generated names.
+def check(system: System, kind: str, parent: Cell | None, path: str, *, alone: bool) -> None:
+    """Refuse an actor of a persistent class that could not keep its state, or find it again."""
+    # Only generated names have this mark, but the id of a virtual actor may have it too.
     is_stable = "#" not in path.rpartition("/")[2] or (parent is None and path.startswith(ROOT))
     while parent is not None and not parent.actor.__effactor_persistent__:
         is_stable &= "#" not in parent.ref.name and not parent.ref.path.startswith(ROOT)
         parent = parent.parent
+    but = f"spawn: {kind} is persistent, but"
     if system.store is None:
-        way_out = 'its system has no store; write ActorSystem(store="actors.db")'
-    elif not alone:
-        way_out = "it must handle one message at a time; leave out pool, reentrant and concurrency"
-    elif not is_stable:
-        way_out = (
-            f"its path {path} has a generated name, under which it would not find its state "
-            f'again; name it and its parents, as in spawn({kind}, "name"), or use '
-            f'virtual({kind}, "name")'
-        )
-    else:
-        return
-    raise ValueError(f"spawn: {kind} is persistent, but {way_out}")
+        raise ValueError(f'{but} its system has no store; write ActorSystem(store="actors.db")')
+    if not alone:
+        raise ValueError(f"{but} runs concurrently; leave out pool, reentrant and concurrency")
+    if not is_stable:
+        way_out = f'name it and its parents, as in spawn({kind}, "a"), or use virtual({kind}, "a")'
+        raise ValueError(f"{but} could not find its state by the generated path {path}; {way_out}")
 
 
 @final
@@ -128,8 +114,7 @@ class Persistence(Middleware):
         if not self._cell.actor.__effactor_persistent__:  # it stands in after a failed restart
             return await next_fn(ctx, message)
         if envelope.stream is not None:
-            text = "a persistent actor cannot stream a reply before it is stored; use ask"
-            _refuse(envelope, TypeError(text))
+            _refuse(envelope, TypeError("a persistent actor cannot stream its reply; use ask"))
         try:
             for _ in range(ATTEMPTS):
                 reply = await self._attempt(envelope, message, next_fn)
@@ -148,8 +133,9 @@ class Persistence(Middleware):
         cell, values, sent = self._cell, self._values, envelope.message
         what = f"{values.name(class_of(sent))} {values.digest(sent)}"
         version, first, reply = await self.restore(envelope.id)
-        if first is not None:
+        if first is not None and first != what:
             _check_repeat(envelope, first, what)
+        if reply is not None:
             return reply
         before = self._state = self._state or await self._encoded_state()
         _check_sender(envelope)
@@ -199,15 +185,11 @@ def _check_sender(envelope: MessageEnvelope) -> None:
 
 def _check_repeat(envelope: MessageEnvelope, first: str, what: str) -> None:
     """Refuse an id that a message of another class has had, and warn of other fields."""
-    if first != what:
-        kind, cell = first.partition(" ")[0], envelope.cell
-        text = (
-            f"{cell.full_path} got {quoted(envelope.message)} with the id {envelope.id!r}, which "
-            f"a different {kind} has had; give each message an id of its own"
-        )
-        if kind != what.partition(" ")[0]:
-            _refuse(envelope, ValueError(text))
-        cell.system.log.warning("%s; it is not handled, and gets the first reply", text)
+    kind, got = first.partition(" ")[0], f"{envelope.cell.full_path} got {quoted(envelope.message)}"
+    text = f"{got} with the id {envelope.id!r} of a different {kind}; give each message its own id"
+    if kind != what.partition(" ")[0]:
+        _refuse(envelope, ValueError(text))
+    envelope.cell.system.log.warning("%s; it is not handled, and gets the first reply", text)
 
 
 def _of_the_store(error: BaseException) -> StoreFailed | None:

@@ -243,7 +243,7 @@ class Registry(Scheduler):
         system: Any = self  # every registry is a system's
         if kind.__effactor_persistent__:
             is_alone = member_of is None and how.concurrency in {None, 1}
-            persistence.check(system, actor, parent, path, alone=is_alone)
+            persistence.check(system, kind.__name__, parent, path, alone=is_alone)
         if member_of is not None:
             cell: Cell = Worker(system, actor, parent, path, member_of)
         elif (

@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.world import Timer
 
 Kind: TypeAlias = "type[Actor[Any]]"
-Factory: TypeAlias = "Callable[[], Actor[Any]]"
 
 _IN_VAIN: Final = 100
 """Incarnations in a row that may stop before they handle the same message."""
@@ -267,17 +266,6 @@ class Activation:
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
 
 
-def check_factory(where: str, cls: Kind, factory: Factory) -> None:
-    """Refuse a factory that cannot be called without arguments."""
-    try:
-        signature(factory).bind()
-    except TypeError as error:
-        raise TypeError(
-            f"{where}: cannot create {cls.__name__}: {error}; give its arguments once, as in "
-            f"actors=[partial({cls.__name__}, ...)] of VirtualActorRegistry or Durable"
-        ) from None
-
-
 def forward(cell: Any, envelope: MessageEnvelope) -> None:
     """Give an incarnation, or what stands for one elsewhere, what another one has refused."""
     reply = envelope.reply
@@ -311,29 +299,27 @@ class Activations:
     context: Context = field(default_factory=Context)
     active: dict[VirtualId, Activation] = field(default_factory=dict[VirtualId, Activation])
     # Told when one has left memory.
-    callbacks: dict[object, Callable[[VirtualId], object]] = field(
-        default_factory=dict[object, Any]
-    )
+    callbacks: dict[object, Callable[[VirtualId], object]] = field(default_factory=dict[Any, Any])
     kinds: dict[str, Kind] = field(default_factory=dict[str, Any])  # by what paths call them
-    factories: dict[Kind, Factory] = field(default_factory=dict[Any, Any])  # of `actors=`
+    factories: dict[Kind, Callable[[], Actor[Any]]] = field(default_factory=dict[Any, Any])
 
-    def learn(self, where: str, cls: Kind, factory: Factory | None = None) -> Kind:
+    def learn(self, where: str, cls: Kind, factory: Callable[[], Actor[Any]]) -> Kind:
         """Return the class to use for *cls*: itself, or a subclass in `actors=` with its name."""
-        kind = kind_of(cls)
+        kind, name = kind_of(cls), cls.__name__
         known = self.kinds.get(kind)
-        is_same = known is cls or (known in self.factories and issubclass(known, cls))
-        if known is not None and is_same and factory is None:
-            return known
-        # A class of the same name was defined anew, as in a notebook.
-        if known is not None and known.__qualname__ != cls.__qualname__:
-            raise TypeError(
-                f"{where}: {known.__name__} and {cls.__name__} have the same persistent name "
-                f"{kind!r}, so they would share their states; give one of them another"
-            )
-        check_factory(where, cls, factory or cls)
+        if known is not None:
+            stands_in = known in self.factories and issubclass(known, cls)
+            if factory is cls and (known is cls or stands_in):
+                return known
+            if known.__qualname__ != cls.__qualname__:  # else it was defined anew, as in a notebook
+                both = f"{known.__name__} and {name} have the same persistent name {kind!r}"
+                raise TypeError(f"{where}: {both}, and would share their states; change one")
+        try:
+            signature(factory).bind()
+        except TypeError as error:
+            way_out = f"write actors=[partial({name}, ...)] in VirtualActorRegistry or Durable"
+            raise TypeError(f"{where}: cannot create {name}: {error}; {way_out}") from None
         self.kinds[kind] = cls
-        if factory is not None:
-            self.factories[cls] = factory
         return cls
 
     def look(self, where: str, cls: Kind, id_: str, how: SpawnOptions) -> Activation:
@@ -346,8 +332,8 @@ class Activations:
         if activation is None:
             self.system.bind()
             check_here(self.system, where)
-            return Activation(self, name, self.learn(where, cls), props(where, how))
-        if activation.kind is not cls and activation.kind is not self.learn(where, cls):
+            return Activation(self, name, self.learn(where, cls, cls), props(where, how))
+        if activation.kind is not cls and activation.kind is not self.learn(where, cls, cls):
             raise TypeError(
                 f"{where}: {name} is already active with another class of the same name; "
                 f"deactivate the actor first, or rename the class {cls.__name__}"

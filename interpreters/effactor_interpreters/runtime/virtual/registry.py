@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from effactor._arguments import check_type, number
 from effactor._quoting import quoted
@@ -21,28 +21,26 @@ from effactor_interpreters.runtime.virtual.sending import Messages
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 
-Actors: TypeAlias = (
-    Iterable[Callable[[], Actor[Any]] | type[Actor[Any]]]
-    | Mapping[type[Actor[Any]], Callable[[], Actor[Any]]]
-)
+_Factory: TypeAlias = Callable[[], Actor[Any]]
+Actors: TypeAlias = Iterable[_Factory] | Mapping[type[Actor[Any]], _Factory]
 """Classes of virtual actors, or `partial` objects of them; or a function for each class."""
+
+_FORMS: Final = "like [Card], [partial(Card, gateway)] or {Card: lambda: Card(gateway)}"
 
 
 def register(system: ActorSystem, where: str, actors: Actors) -> None:
     """Check the argument `actors`, and let a system know these classes and their factories."""
-    given: Any = actors
-    hint = "; write a list" if callable(given) else ""
-    check_type(where, "actors", given, Iterable, "a list or a mapping", hint)
+    check_type(where, "actors", actors, Iterable, _FORMS)
+    given, activations = cast("Any", actors), system_of(system).activations
     is_mapping = isinstance(actors, Mapping)
     for each in given:
         cls, factory = (each, given[each]) if is_mapping else (getattr(each, "func", each), each)
         if not (isinstance(cls, type) and issubclass(cls, Actor) and callable(factory)):
-            raise TypeError(
-                f"{where}: actors must be like [Card], [partial(Card, gateway)] or "
-                f"{{Card: lambda: Card(gateway)}}, got {quoted(each)}"
-                + (f": {quoted(factory)}" if is_mapping else "")
-            )
-        system_of(system).activations.learn(where, cls, factory)
+            raise TypeError(f"{where}: actors must be {_FORMS}, got {quoted(actors)}")
+        # A class alone does not take away a factory that was given before.
+        known = activations.learn(where, cls, factory)
+        if factory is not cls or known not in activations.factories:
+            activations.factories[cls] = factory
 
 
 @final
@@ -107,11 +105,8 @@ class VirtualActorRegistry(Messages):
         register(system, "VirtualActorRegistry", actors)
         activations = system_of(system).activations
         if store is not None:
-            if activations.active:
-                raise RuntimeError(
-                    "VirtualActorRegistry: virtual actors are already active, and the store would "
-                    "not know them; create the registry before the first message"
-                )
+            if activations.active:  # the store would not know them
+                raise RuntimeError("VirtualActorRegistry: give store before the first message")
             store.serve(system)
         activations.store, activations.idle, activations.context = store, idle, copy_context()
         super().__init__(activations)

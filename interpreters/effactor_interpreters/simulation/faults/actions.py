@@ -116,6 +116,7 @@ def copy(world: SimulatedWorld, event: Delivery) -> Key:
 def _again(item: Any) -> Any:
     if type(item) is not MessageEnvelope:
         return item
+    _ = item.id  # drawn now, so that the copy has the same
     made = duplicated(item)
     made.reply = None
     return made

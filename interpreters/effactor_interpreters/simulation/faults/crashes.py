@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.lifecycle.instance import crash
+from effactor_interpreters.runtime.lifecycle.instance import crash, host_of
 from effactor_interpreters.runtime.lifecycle.revival import Bystanders, can_revive, revive
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.system_messages import START
@@ -72,7 +72,8 @@ class Crashes:
     def cut(self, cell: Cell) -> None:
         """Crash an actor: no `finally` and no hook runs, and the asks that it handles fail."""
         world, path = self._world, cell.ref.path
-        self.crashed[path] = cell
+        if host_of(cell) is None:  # a virtual actor is never down: a message starts it
+            self.crashed[path] = cell
         if cell.state not in {IDLE, STOPPED}:
             self.cut_midway.append(cell)
         world.note("crash", path, path, None)
@@ -113,15 +114,15 @@ class Crashes:
             cell: The actor; one that has crashed just starts.
         """
         world, path = self._world, cell.ref.path
-        bystanders = None
+        bystanders, is_virtual = None, host_of(cell) is not None
         if cell.state != STOPPED:
-            bystanders = Bystanders(cell)
+            bystanders = None if is_virtual else Bystanders(cell)
             self.cut(cell)
         self.crashed.pop(path, None)
         for event in world.under_way.lose_mail(cell):
             cell.refuse(item_of(event.item, event.reply))
-        if world.cell_at(path) is not None:
-            return  # another actor has its name by now
+        if is_virtual or world.cell_at(path) is not None:
+            return  # its next message starts it, or another actor has its name by now
         world.note("fault", path, path, "restarts")
         try:
             made = revive(cell)

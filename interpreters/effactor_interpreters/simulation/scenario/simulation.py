@@ -438,21 +438,20 @@ class Simulation(Oracles, metaclass=_SimulationType):
 
         Its messages and its state are lost, but its ref stays valid. The new instance is created as
         in `spawn`, and its `on_started` runs before its next message. Children of the actor crash
-        and do not restart.
+        and do not restart. A virtual actor starts again with its next message.
 
         Args:
             ref: The actor. A crashed actor can be restarted too.
 
         Raises:
-            ValueError: If the actor is a worker of a pool, a virtual actor or an ephemeral child,
-                or has stopped.
+            ValueError: If the actor is a worker of a pool or an ephemeral child, or has stopped.
         """
         cell = self._cell("restart", ref)
         crashed = self._world.crashes.crashed.get(ref.path) is cell
         if not can_revive(cell) or (cell.state == STOPPED and not crashed):
             raise ValueError(
                 f"sim.restart: {cell.full_path} cannot restart, because it has stopped, or is a "
-                "worker of a pool, a virtual actor or an ephemeral child"
+                "worker of a pool or an ephemeral child"
             )
         self._faults.forgetful[ref.path] = None
         self._world.injector_made.count("restart")

@@ -21,9 +21,14 @@ class SimulatedDatabase(Database):
 
     is_file = False
 
+    def __init__(self, path: str, used: Callable[[], None]) -> None:
+        super().__init__(path)
+        self._used = used  # tells the strategies that the order of transactions matters
+
     @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
         await asyncio.sleep(0)
+        self._used()
         result = self.apply(function)
         await asyncio.sleep(0)
         return result

@@ -234,7 +234,7 @@ class SimulatedWorld:
     def database(self, path: str) -> Database:
         """Return the store of this path, which is in memory."""
         if path not in self.databases:
-            self.databases[path] = SimulatedDatabase(path)
+            self.databases[path] = SimulatedDatabase(path, self.used_outside)
         return self.databases[path]
 
     def clock(self) -> float:
@@ -680,7 +680,7 @@ class SimulatedWorld:
         self.looked_at(cell)
 
     def used_outside(self) -> None:
-        """Record that this step has used the network."""
+        """Record that this step has used the network or a store."""
         if self.footprints is not None:
             self.footprints.write(OUTSIDE)
 
@@ -865,3 +865,5 @@ class SimulatedWorld:
             abandon(system)
         self._loop.shut()
         self.threads.end()
+        for database in self.databases.values():
+            database.disconnect()
