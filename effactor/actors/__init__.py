@@ -53,7 +53,7 @@ from effactor.actors._supervision import (
     RestForOneStrategy,
     SupervisorStrategy,
 )
-from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId
+from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId, virtual
 
 __all__ = [
     "Actor",
@@ -101,4 +101,5 @@ __all__ = [
     "When",
     "handler",
     "pool",
+    "virtual",
 ]

@@ -20,7 +20,7 @@ from effactor.actors._supervision import (
     a_strategy,
     restart_or_escalate,
 )
-from effactor.errors import is_one_of
+from effactor.errors import is_one_of, StoreFailed
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.lifecycle import instance
 from effactor_interpreters.runtime.messages.system_messages import (
@@ -174,10 +174,10 @@ def _restart(
         return None
     # No sender waits for a restart, so no reply contains this error.
     cell.system.log.error("the restart of %s failed", cell.full_path, exc_info=failure)
-    if if_it_fails == "supervise":
-        return failure
-    if if_it_fails == "wait":
+    if if_it_fails == "wait" or isinstance(failure, StoreFailed):  # which is not the actor's fault
         yield from instance.wait_unstarted(cell, failure)
+    elif if_it_fails == "supervise":
+        return failure
     else:
         yield from instance.terminate(cell, f"failed to restart: {quoted(failure)}", "now")
     return None

@@ -34,6 +34,7 @@ SLOW: Final = "a subscriber of a topic is too slow"
 UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
+UNSTORED: Final = "the persistent actor could not take them"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
 
@@ -130,7 +131,7 @@ def refuse(
         tell_of_drop(envelope, error)
     if reply is None:
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
-        lost = {Unhandled: UNHANDLED, HandlerFailed: FAILED}.get(class_of(error), "")
+        lost = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}.get(class_of(error), "")
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
     elif type(error) is HandlerFailed and not reply.done():
         handler_failed(reply, error.cause)

@@ -1,0 +1,490 @@
+"""Persistent actors: state, reply and id are stored in one transaction, in every world."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+import threading
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from worlds import in_one_of_each, in_one_world
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AskTimeout,
+    Failed,
+    FailedWith,
+    HandlerFailed,
+    Message,
+    OneForOneStrategy,
+    SendOptions,
+    Terminated,
+    fail,
+    free_ask,
+    free_sleep,
+    handler,
+    pool,
+    pure,
+    recurs,
+    virtual,
+)
+from effactor.actors import CancellationToken
+from effactor.errors import AskCancelled, StoreFailed, Unencodable
+from effactor.middleware import RetryMiddleware
+from effactor.programs import stash
+from effactor_interpreters.runtime.middleware import persistence
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+
+class Declined(Exception):
+    pass
+
+
+@dataclass(frozen=True)
+class Charge(Message[int, Declined | str]):
+    cents: int
+    then: Callable[[Card], Any] | None = None  # what the handler does after the change
+
+
+@dataclass(frozen=True)
+class Refund(Message[int]):
+    cents: int
+
+
+class Card(Actor[Any], persistent="card"):
+    spent: Any = 0
+    runs = 0  # not stored
+
+    def on_started(self) -> None:
+        self.at_start = self.spent
+
+    @handler
+    def charge(self, message: Charge) -> Any:
+        self.runs += 1
+        self.spent += message.cents
+        return self.spent if message.then is None else message.then(self)
+
+    @handler
+    def refund(self, message: Refund) -> Any:
+        self.spent -= min(self.spent, message.cents)
+        return self.spent
+
+    def save_state(self) -> Any:
+        return self.spent
+
+    def load_state(self, state: Any) -> Any:
+        self.spent = state
+
+
+def raising(error: Exception) -> Callable[[Card], Any]:
+    def then(_card: Card) -> None:
+        raise error
+
+    return then
+
+
+def as_(id_: str) -> SendOptions:
+    return SendOptions(id=id_)
+
+
+def inside(system: ActorSystem, path: str = "/ada") -> Any:
+    return system_of(system).cells[path].actor
+
+
+def with_store(system: ActorSystem, folder: Path) -> Any:
+    """Give the system of a world a store, and return that."""
+    inner = system_of(system)
+    inner.store = inner.database("test", "store", folder / "shop.db")
+    return inner.store
+
+
+async def ada(system: ActorSystem, folder: Path, cls: Any = Card, **how: Any) -> ActorRef[Any]:
+    with_store(system, folder)
+    return await system.spawn(cls, "ada", **how)
+
+
+async def stored(system: ActorSystem) -> list[Any]:
+    """List the states, and count the replies."""
+
+    def read(db: sqlite3.Connection) -> list[Any]:
+        return [*db.execute("SELECT name, state FROM actors"), *db.execute(count).fetchone()]
+
+    count, store = "SELECT count(*) FROM replies", system_of(system).store
+    assert store is not None
+    return await store.transact(read, writes=False)
+
+
+# ---------------------------------------------------------------- state and replies
+
+
+async def test_the_state_is_stored_before_the_reply(system: ActorSystem, tmp_path: Path) -> None:
+    card = await ada(system, tmp_path)
+    assert await card.ask(Charge(5)) == 5
+    assert await stored(system) == [("card/ada", "5"), 1]
+    await card.tell(Charge(5))
+    await card.stop()
+    await card.join()
+    card = await system.spawn(Card, "ada")
+    assert inside(system).at_start == 10
+    assert await card.ask(Charge(5)) == 15
+    assert await (await system.spawn(Card, "bob")).ask(Charge(1)) == 1
+
+
+async def test_a_repeated_id_gets_the_first_reply(system: ActorSystem, tmp_path: Path) -> None:
+    card = await ada(system, tmp_path)
+    assert [await card.ask(Charge(5), options=as_(id_)) for id_ in "abab"] == [5, 10, 5, 10]
+    assert (inside(system).runs, inside(system).spent) == (2, 10)
+
+
+async def test_the_first_asker_gets_a_copy_too(system: ActorSystem, tmp_path: Path) -> None:
+    card, own = await ada(system, tmp_path), [1]
+    reply: object = await card.ask(Charge(1, lambda _: own))
+    assert reply == own
+    assert reply is not own
+
+
+@in_one_of_each
+async def test_an_id_of_a_different_message_is_not_passed_over(
+    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    card = await ada(system, tmp_path)
+    await card.ask(Charge(5), options=as_("order"))
+    with pytest.raises(ValueError, match="id 'order' of a different Charge; give each message"):
+        await card.ask(Refund(5), options=as_("order"))
+    assert not caplog.records
+    assert await card.ask(Charge(7), options=as_("order")) == 5
+    assert "not handled, and gets the first reply" in caplog.text
+    assert (inside(system).runs, inside(system).spent) == (1, 5)
+
+
+async def test_a_declared_failure_is_stored_without_its_change(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    card = await ada(system, tmp_path)
+    declined = Charge(5, raising(Declined("limit")))
+    failing = Charge(5, lambda _: free_sleep(0).then(fail("no")))
+    for _ in range(2):
+        with pytest.raises(Declined, match="limit"):
+            await card.ask(declined, options=as_("a"))
+        assert inside(system).spent == 0
+        with pytest.raises(Failed):
+            await card.ask(failing, options=as_("b"))
+    outcome = await system.run_free(free_ask(card, failing, options=as_("b")).exit())
+    assert outcome == FailedWith("no")
+    assert inside(system).runs == 2
+    assert await stored(system) == [("card/ada", "0"), 2]
+
+
+async def test_another_error_stores_nothing_and_the_restart_loads_the_state(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    card = await ada(system, tmp_path)
+    await card.ask(Charge(1))
+    first = inside(system)
+    with pytest.raises(OSError, match="down"):
+        await card.ask(Charge(5, raising(OSError("down"))), options=as_("a"))
+    assert first.spent == 1
+    assert await card.ask(Charge(5), options=as_("a")) == 6
+    assert inside(system) is not first
+    assert inside(system).at_start == 1
+
+
+async def test_a_cancellation_stores_nothing(system: ActorSystem, tmp_path: Path) -> None:
+    card, token = await ada(system, tmp_path), CancellationToken()
+
+    async def cancelled(_card: Card) -> None:
+        token.cancel()
+        await asyncio.Event().wait()
+
+    with pytest.raises(AskCancelled):
+        await card.ask(Charge(5, cancelled), options=SendOptions(cancellation=token))
+    assert await system.save_state() == {"/ada": 0}
+    assert await stored(system) == [0]
+
+
+@in_one_of_each
+@pytest.mark.parametrize(
+    "then", [lambda _: threading.Lock(), lambda card: setattr(card, "spent", threading.Lock())], ids=["reply", "state"]
+)
+async def test_a_value_that_cannot_be_stored_changes_nothing(
+    system: ActorSystem, tmp_path: Path, then: Any
+) -> None:
+    card = await ada(system, tmp_path)
+    await card.ask(Charge(1))
+    with pytest.raises(Unencodable, match="lock"):
+        await card.ask(Charge(5, then))
+    assert await stored(system) == [("card/ada", "1"), 1]
+    assert await card.ask(Charge(1)) == 2
+
+
+async def test_the_stored_name_has_neither_class_nor_system(tmp_path: Path) -> None:
+    class Moved(Actor[Any], persistent="card"):
+        def on_receive(self, message: Any) -> Any:
+            return self.spent
+
+        def save_state(self) -> Any:
+            return self.spent
+
+        def load_state(self, state: Any) -> None:
+            self.spent = state
+
+    async with ActorSystem("one", store=tmp_path / "shop.db") as system:
+        await system.ask(virtual(Card, "ada"), Charge(5))
+    async with ActorSystem("other", store=tmp_path / "shop.db") as system:
+        assert await system.ask(virtual(Moved, "ada"), None) == 5
+    assert virtual(Moved, "ada") == ActorRef.at("/virtual/card/ada")
+
+
+# ---------------------------------------------------------------- with the other features of actors
+
+
+async def test_each_retry_of_middleware_begins_with_the_stored_state(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    def flaky(card: Card) -> Any:
+        if card.runs < 3:
+            raise OSError
+        return card.spent
+
+    card = await ada(system, tmp_path, middlewares=[RetryMiddleware(recurs(3))])
+    assert await card.ask(Charge(5, flaky)) == 5
+
+
+async def test_a_stashed_message_is_stored_when_it_is_handled(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    card = await ada(system, tmp_path)
+    late = Charge(5, lambda card: stash() if card.spent == 5 else card.spent)
+    reply = card.ask_nowait(late)
+    assert await card.ask(Charge(1, lambda card: card.context.unstash_all())) == 1
+    assert await reply == 6
+    assert await stored(system) == [("card/ada", "6"), 2]
+
+
+async def test_hooks_may_wait_and_notices_are_messages(system: ActorSystem, tmp_path: Path) -> None:
+    seen = asyncio.Event()
+
+    class Watcher(Card):
+        @handler
+        def ended(self, _message: Terminated) -> None:
+            self.spent += 100
+            seen.set()
+
+        async def save_state(self) -> Any:
+            await asyncio.sleep(0)
+            return self.spent
+
+        def load_state(self, state: Any) -> Any:
+            return free_sleep(0).then(pure(state)).map(super().load_state)
+
+    card = await ada(system, tmp_path, Watcher)
+    await card.ask(Charge(1, lambda card: card.context.watch(ActorRef.at("/nobody"))))
+    await seen.wait()
+    with pytest.raises(Declined):
+        await card.ask(Charge(5, raising(Declined())))
+    assert inside(system).spent == 101
+    assert await stored(system) == [("card/ada", "101"), 3]
+
+
+@in_one_of_each
+async def test_handlers_may_run_in_threads(system: ActorSystem, tmp_path: Path) -> None:
+    card = await ada(system, tmp_path, dispatcher="thread")
+    assert [await card.ask(Charge(5), options=as_(id_)) for id_ in "aab"] == [5, 5, 10]
+
+
+@in_one_of_each
+async def test_a_streamed_reply_is_refused(system: ActorSystem, tmp_path: Path) -> None:
+    card = await ada(system, tmp_path)
+    with pytest.raises(TypeError, match="cannot stream its reply; use ask"):
+        await anext(card.ask_stream(Charge(5)))
+    assert inside(system).runs == 0
+
+
+@in_one_of_each
+async def test_a_snapshot_is_only_the_first_state(system: ActorSystem, tmp_path: Path) -> None:
+    card = await ada(system, tmp_path)
+    await system.load_state({"/ada": 100})
+    assert await card.ask(Charge(5)) == 105
+    await system.load_state({"/ada": 100})
+    assert await system.save_state() == {"/ada": 105}
+
+
+# ---------------------------------------------------------------- a second writer
+
+
+async def refunded_meanwhile(system: ActorSystem, card: Card) -> Any:
+    """Let the same actor, as in another process, store a reply first."""
+    if card.runs == 1:
+        await system.ask(virtual(Card, "ada"), Refund(5))
+    return card.spent
+
+
+async def test_a_writer_that_loses_begins_again(system: ActorSystem, tmp_path: Path) -> None:
+    async def charged_meanwhile(card: Card) -> Any:
+        if card.runs == 1:
+            await system.ask(virtual(Card, "ada"), Charge(100))
+        return card.spent
+
+    card = await ada(system, tmp_path)
+    assert await card.ask(Charge(5, charged_meanwhile)) == 105
+    assert await stored(system) == [("card/ada", "105"), 2]
+
+
+async def test_a_withdrawn_charge_does_not_land_behind_its_refund(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    async def withdrawn(card: Card) -> Any:
+        asking.cancel()
+        await asyncio.wait([asking])
+        return await refunded_meanwhile(system, card)
+
+    card = await ada(system, tmp_path)
+    asking = asyncio.create_task(card.ask(Charge(5, withdrawn)))
+    await asyncio.wait([asking])
+    assert await card.ask(Refund(0)) == 0
+    assert inside(system).runs == 1
+
+
+async def test_no_attempt_begins_after_the_deadline(tmp_path: Path) -> None:
+    async def overdue(card: Card) -> Any:
+        await refunded_meanwhile(system, card)
+        # The clock of the actor passes the deadline, and the timer of the ask has yet to fire.
+        system_of(system).time = lambda: asyncio.get_running_loop().time() + 1000
+
+    async with ActorSystem() as system:
+        card = await ada(system, tmp_path)
+        with pytest.raises(AskTimeout):
+            await card.ask(Charge(5, overdue), timeout=100)
+        assert (inside(system).runs, inside(system).spent) == (1, 0)
+
+
+@in_one_of_each
+async def test_the_attempts_are_limited(
+    system: ActorSystem, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(persistence, "ATTEMPTS", 3)
+    card = await ada(system, tmp_path)
+    with pytest.raises(StoreFailed, match="others have changed card/ada 3 times in a row"):
+        await card.ask(Charge(5, lambda _: system.ask(virtual(Card, "ada"), Charge(1))))
+    assert await stored(system) == [("card/ada", "3"), 3]
+
+
+# ---------------------------------------------------------------- a store that fails
+
+
+class Disk:
+    """Lets the transactions of a store fail."""
+
+    def __init__(self, store: Any) -> None:
+        self.fails: set[bool] = set()  # those that write, and those that do not
+        store.transact = partial(self._transact, store.transact)
+
+    async def _transact(self, transact: Any, function: Any, *, writes: bool = True) -> Any:
+        if writes in self.fails:
+            raise StoreFailed("shop.db", "its disk is full")
+        return await transact(function, writes=writes)
+
+
+@in_one_of_each
+async def test_a_failure_of_the_store_is_not_the_actors(
+    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    disk, card = Disk(with_store(system, tmp_path)), await ada(system, tmp_path)
+    first, other = inside(system), await system.spawn(Card, "bob")
+    disk.fails = {True}
+    with pytest.raises(StoreFailed, match="disk is full"):
+        await card.ask(Charge(5))
+    through_another = Charge(5, lambda _: free_ask(other, Charge(1)))
+    outcome: Any = await system.run_free(free_ask(card, through_another).exit())
+    assert (type(outcome.error), type(outcome.error.cause)) == (HandlerFailed, StoreFailed)
+    await card.tell(Charge(5))
+    assert await system.save_state() == {"/ada": 0, "/bob": 0}
+    assert "disk is full" in caplog.text
+    disk.fails = set()
+    assert await card.ask(Charge(5)) == 5
+    assert inside(system) is first
+
+
+async def test_a_restart_without_the_store_waits_for_it(tmp_path: Path) -> None:
+    def break_both(_card: Card) -> None:
+        disk.fails = {False}
+        raise OSError
+
+    async with ActorSystem(strategy=OneForOneStrategy(max_restarts=1)) as system:
+        disk, card = Disk(with_store(system, tmp_path)), await ada(system, tmp_path)
+        await card.ask(Charge(1))
+        with suppress(OSError):
+            await card.ask(Charge(5, break_both))
+        await system.save_state()
+        disk.fails = set()
+        assert await card.ask(Charge(1)) == 2
+
+
+# ---------------------------------------------------------------- bad input
+
+
+async def test_a_persistent_class_needs_a_store() -> None:
+    async with ActorSystem() as system:
+        for attempt in (system.spawn(Card, "ada"), system.ask(virtual(Card, "ada"), Charge(1))):
+            with pytest.raises(ValueError, match=r"Card is persistent.*ActorSystem\(store="):
+                await attempt
+
+
+class Parent(Actor[Any]):
+    def on_receive(self, message: Any) -> Any:
+        return self.spawn(Card, "child")
+
+
+@in_one_world
+async def test_a_generated_path_is_refused(system: ActorSystem, tmp_path: Path) -> None:
+    with_store(system, tmp_path)
+    nameless = await system.spawn(Parent)
+    for attempt in (system.spawn(Card), nameless.ask(1), system.ask(virtual(Parent, "a"), 1)):
+        with pytest.raises(ValueError, match=r"generated path .*spawn\(Card, .*virtual\(Card, "):
+            await attempt
+    child = await (await system.spawn(Parent, "shop")).ask(1)
+    await child.ask(Charge(1))
+    await system.ask(virtual(Card, "#2"), Charge(2))
+    assert await stored(system) == [("card/shop/child", "1"), ("card/#2", "2"), 2]
+
+
+@in_one_world
+@pytest.mark.parametrize(
+    ("actor", "how"), [(pool(Card, 2), {}), (Card, {"reentrant": True}), (Card, {"concurrency": 2})]
+)
+async def test_concurrent_handlers_are_refused(
+    system: ActorSystem, tmp_path: Path, actor: Any, how: Any
+) -> None:
+    with pytest.raises(ValueError, match="leave out pool, reentrant and concurrency"):
+        await ada(system, tmp_path, actor, **how)
+
+
+@pytest.mark.parametrize(
+    ("base", "name", "error"),
+    [
+        (Actor, "card", "Bad is persistent; define both save_state and load_state"),
+        (Card, True, 'Bad: persistent must be a name such as "card", got True'),
+        (Card, "a/b", "Bad: persistent must be a name without / and #, got 'a/b'"),
+    ],
+)
+def test_a_wrong_class_is_refused_when_it_is_defined(base: Any, name: Any, error: str) -> None:
+    with pytest.raises((TypeError, ValueError), match=error):
+        type("Bad", (base,), {}, persistent=name)
+
+
+async def test_a_subclass_can_be_an_ordinary_actor() -> None:
+    class InMemory(Card, persistent=None):
+        pass
+
+    async with ActorSystem() as system:
+        assert await (await system.spawn(InMemory)).ask(Charge(5)) == 5
