@@ -102,7 +102,7 @@ class VirtualId(NamedTuple):
 
 def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
     """Check a class and an id, and make their name."""
-    if not _is_class(actor):
+    if not is_actor_class(actor):
         kind = class_of(actor)
         hint = f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
         expected = "an actor class that can be imported by its name"
@@ -155,7 +155,8 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the fi
     return ActorRef(path, None, Address(path, cls, "virtual", {}))
 
 
-def _is_class(given: object) -> bool:
+def is_actor_class(given: object) -> bool:
+    """Tell whether something is a class of actors."""
     return isinstance(given, type) and issubclass(given, Actor)
 
 

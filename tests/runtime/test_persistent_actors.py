@@ -212,10 +212,14 @@ async def test_a_cancellation_stores_nothing(system: ActorSystem, tmp_path: Path
     assert await stored(system) == [0]
 
 
+UNSTORABLE: list[Callable[[Card], object]] = [
+    lambda _: threading.Lock(),
+    lambda card: setattr(card, "spent", threading.Lock()),
+]
+
+
 @in_one_of_each
-@pytest.mark.parametrize(
-    "then", [lambda _: threading.Lock(), lambda card: setattr(card, "spent", threading.Lock())], ids=["reply", "state"]
-)
+@pytest.mark.parametrize("then", UNSTORABLE, ids=["reply", "state"])
 async def test_a_value_that_cannot_be_stored_changes_nothing(
     system: ActorSystem, tmp_path: Path, then: Any
 ) -> None:

@@ -107,7 +107,8 @@ async def test_a_factory_makes_each_instance(system: ActorSystem, actors: Any) -
 @in_one_world
 async def test_what_was_registered_is_kept_by_a_later_registry(system: ActorSystem) -> None:
     register(system, "Durable", [partial(Greeter, "hi")])
-    registry = VirtualActorRegistry(system, actors=[Greeter])
+    bare: Any = Greeter
+    registry = VirtualActorRegistry(system, actors=[bare])
     assert await registry.ask(Greeter, "a", "ada") == "hi ada"
 
 

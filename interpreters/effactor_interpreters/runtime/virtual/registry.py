@@ -11,7 +11,7 @@ from effactor._arguments import check_type, number
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._stopping import AfterIdle
-from effactor.actors._virtual import RegistryStore, VirtualId, name_of
+from effactor.actors._virtual import RegistryStore, VirtualId, is_actor_class, name_of
 from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
@@ -35,7 +35,7 @@ def register(system: ActorSystem, where: str, actors: Actors) -> None:
     is_mapping = isinstance(actors, Mapping)
     for each in given:
         cls, factory = (each, given[each]) if is_mapping else (getattr(each, "func", each), each)
-        if not (isinstance(cls, type) and issubclass(cls, Actor) and callable(factory)):
+        if not (is_actor_class(cls) and callable(cast("object", factory))):
             raise TypeError(f"{where}: actors must be {_FORMS}, got {quoted(actors)}")
         # A class alone does not take away a factory that was given before.
         known = activations.learn(where, cls, factory)
