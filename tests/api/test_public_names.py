@@ -28,7 +28,7 @@ ActorSystem Message handler pool Terminated SendOptions Middleware Mailbox Memor
 FastMailbox ThreadedMailbox OneForOneStrategy AllForOneStrategy Directive StopMode StopPolicy
 AfterIdle AfterMessage VirtualActorRegistry RegistryStore EffactorError AskFailed AskTimeout
 ActorStopped HandlerFailed Unhandled MailboxFull MessageDropped AskLost NonDeterminism
-EscapedEffect Deadlock Failed Timeout
+EscapedEffect Deadlock Failed Timeout free_signal virtual
 """
 PARTS = [
     *("actors", "agents", "consistency", "coordination", "errors", "events", "faults", "flow"),
@@ -43,9 +43,9 @@ COMPAT: list[Any] = [
 MODULES: list[Any] = [effactor, *HOMES, *COMPAT]
 
 
-def test_effactor_has_the_80_common_names() -> None:
+def test_effactor_has_the_82_common_names() -> None:
     assert sorted(effactor.__all__) == sorted(COMMON.split())
-    assert len(effactor.__all__) == 80
+    assert len(effactor.__all__) == 82
 
 
 def test_each_name_has_one_home() -> None:
