@@ -20,6 +20,7 @@ _COMMANDS: Final = {
     "simulate": ("_simulate", "Search a scenario for race conditions and deadlocks."),
     "replay": ("_simulate", "Replay a failure from its token."),
     "dry-run": ("_run", "Show what a program would do, without running it."),
+    "runs": ("_runs", "Show, signal, cancel, check and prune durable runs."),
     "flow": ("_flow", "Check, draw and convert flows in YAML or JSON."),
     "worker": ("_topics", "Run the agents of a stream processing app."),
     "topics": ("_topics", "Show the state of topics on a Redis server."),
@@ -81,6 +82,7 @@ def cli(context: click.Context) -> None:
     effactor simulate shop:never_oversold --schedules 2000
     effactor replay shop:oversells TOKEN
     effactor dry-run shop:checkout_one --format mermaid
+    effactor runs show shop.db order-7
     effactor flow validate pipeline.yaml --registry shop.agents
     effactor worker bank.transfers -l info
     effactor topics lag --broker redis://localhost

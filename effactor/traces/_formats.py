@@ -21,7 +21,7 @@ from uuid import UUID
 from returns.primitives.container import BaseContainer
 
 from effactor._fields import shown_fields
-from effactor._quoting import class_of, one_line
+from effactor._quoting import class_of, one_line, printable
 from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
 from effactor.traces._record import made_by, seconds, sentence
@@ -364,7 +364,7 @@ def sequence(records: Sequence[TraceRecord]) -> str:
         y = _EDGE + row * _ROW
         text = sentence(record) if start == end else label(record)
         room = _COLUMN if start == end else abs(end - start)
-        parts.append(f"<g><title>{escape(sentence(record))}</title>")
+        parts.append(f"<g><title>{escape(printable(sentence(record)))}</title>")
         parts.append(words(_cut(text, room), min(start, end) + 8, y - 4))
         if start == end:
             parts.append(f'<circle class="c" cx="{start:.1f}" cy="{y - 8:.1f}" r="3"/>')

@@ -1,0 +1,291 @@
+"""`effactor runs`."""
+
+from __future__ import annotations
+
+import json
+import re
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from effactor_interpreters.storage import database
+
+if TYPE_CHECKING:
+    from shell import Shell
+
+ORDERS = """
+import asyncio, sys
+from dataclasses import dataclass
+from effactor import (
+    Actor, ActorSystem, Message, free_ask, free_call, free_signal, handler, program, virtual
+)
+from effactor.errors import RunCancelled, RunStuck
+from effactor.interpreters import Durable
+
+class Declined(Exception):
+    pass
+
+@dataclass(frozen=True)
+class Receipt:
+    total: int
+
+@dataclass(frozen=True)
+class Charge(Message[Receipt, Declined]):
+    cents: int
+
+class Card(Actor[Charge], persistent="card"):
+    @handler
+    def charge(self, message: Charge) -> Receipt:
+        if message.cents > 100:
+            raise Declined("too much")
+        return Receipt(message.cents)
+
+    def save_state(self): return 0
+    def load_state(self, state): pass
+
+@program
+def order(cents, client=None):
+    yield from free_ask(virtual(Card, "ada l"), Charge(cents))
+    yield from free_call(abs, -1)
+    return (yield from free_signal("approved"))
+
+PROGRAMS, CLIENTS = [order], {"bank": object()}
+
+async def until(durable, run, is_so):
+    while not is_so(await durable.status(run)):
+        await asyncio.sleep(0.005)
+
+async def fill(**more):
+    async with ActorSystem() as system, Durable(
+        system, "shop.db", PROGRAMS, actors=[Card], shared=CLIENTS, **more
+    ) as durable:
+        for run, cents in {"paid": 5, "declined": 500, "waiting": 7}.items():
+            await durable.start(order(cents), id=run)
+        await durable.signal("paid", "approved", Receipt(1))
+        await until(durable, "paid", lambda it: it.state == "succeeded")
+        await until(durable, "declined", lambda it: it.state == "failed")
+        await until(durable, "waiting", lambda it: "approved" in str(it.waits))
+
+async def resume(programs, run, is_so, call=None):
+    async with ActorSystem() as system, Durable(
+        system, "shop.db", programs, actors=[Card], shared=CLIENTS
+    ) as durable:
+        if call is not None:
+            await durable.start(call, id=run)
+        await until(durable, run, is_so)
+
+async def own():
+    async with ActorSystem() as system, Durable(
+        system, "shop.db", PROGRAMS, actors=[Card]
+    ) as durable:
+        await durable.start(order(8), id="other")
+        print("owner", flush=True)
+        print(await durable.run(order(7), id="waiting"), flush=True)
+        try:
+            await durable.run(order(8), id="other")
+        except RunCancelled as error:
+            print(error)
+"""
+TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
+
+
+def python(code: str) -> None:
+    """Run a coroutine of the module `orders`, and forget its classes."""
+    sys.path.insert(0, ".")
+    exec(f"from orders import *; asyncio.run({code})", {})  # noqa: S102
+    del sys.modules["orders"]
+
+
+@pytest.fixture
+def shop(shell: Shell) -> Shell:
+    shell.write("orders.py", ORDERS)
+    python("fill()")
+    return shell
+
+
+def lines(shell: Shell, command: str, *more: str, status: int = 0) -> list[str]:
+    said = shell.effactor("runs", *command.split(), *more)
+    assert (said.status, said.err) == (status, "")
+    return [" ".join(line.split()) for line in TIME.sub("TIME", said.out).splitlines()]
+
+
+def data(shell: Shell, command: str, *more: str, status: int = 0) -> Any:
+    return json.loads("".join(lines(shell, f"{command} --json", *more, status=status)))
+
+
+def sql(statement: str, file: str = "shop.db") -> list[Any]:
+    with closing(sqlite3.connect(file, isolation_level=None)) as db:
+        return db.execute(statement).fetchall()
+
+
+def test_list_has_a_line_for_each_run(shop: Shell) -> None:
+    assert lines(shop, "list shop.db") == [
+        "TIME succeeded paid order(5)",
+        "TIME failed declined order(500)",
+        "TIME running waiting order(7)",
+    ]
+    assert lines(shop, "list shop.db --state stuck") == ["no runs"]
+    [run] = data(shop, "list shop.db --state running")
+    assert (run["id"], run["waits"]) == ("waiting", ["signal 'approved'"])
+    assert run["started"].endswith("+00:00")
+
+
+def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> None:
+    assert lines(shop, "signal shop.db waiting note hello") == ["sent note: 'hello'"]
+    shown = lines(shop, "show shop.db waiting")
+    assert re.fullmatch(r"1 TIME ask /.+ Charge\(cents=7\) -> Receipt\(total=7\)", shown.pop(1))
+    assert shown == [
+        "0 TIME order(7)",
+        "2 TIME call abs(-1) -> 1",
+        "waits for signal 'approved'",
+        "in the inbox since TIME: signal 'note' -> 'hello'",
+        "running",
+    ]
+    assert lines(shop, "show shop.db paid")[-2] == "4 TIME succeeded -> Receipt(total=1)"
+    assert lines(shop, "show shop.db declined")[-1] == "failed: Declined: too much"
+    run = data(shop, "show shop.db waiting")
+    assert [each["kind"] for each in run["events"]] == ["start", "step", "step"]
+    assert (run["state"], run["inbox"][0]["value"]) == ("running", "'hello'")
+    assert json.loads(lines(shop, "show shop.db waiting --format json")[0]) == run
+    assert "orders" not in sys.modules
+
+
+def test_show_draws_the_diagram_of_a_trace(shop: Shell) -> None:
+    drawn = lines(shop, "show shop.db waiting --format mermaid")
+    assert drawn[:2] == ["sequenceDiagram", "participant p1 as waiting"]
+    assert drawn[3:] == [
+        "Note over p1: order(7)",
+        "p1->>p2: Charge(cents=7)",
+        "p2-->>p1: Receipt(total=7)",
+        "Note over p1: call abs(-1) -#62; 1",
+        "Note over p1: waits for signal 'approved'",
+        "Note over p1: running",
+    ]
+    assert lines(shop, "show shop.db declined --format mermaid")[5].startswith("p2--xp1: failed")
+    [picture] = lines(shop, "show shop.db waiting --format html")
+    assert "<svg" in picture
+    assert ">Charge(cents=7)</text>" in picture
+
+
+def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
+    for given, value in [([], None), (["true"], True), (["yes"], "yes"), (["--", "-5"], -5)]:
+        assert data(shop, "signal shop.db waiting x", *given)["value"] == value
+    lines(shop, "signal shop.db waiting x", '{"$tuple": [1]}')
+    values = [each["value"] for each in data(shop, "show shop.db waiting")["inbox"]]
+    assert values == ["None", "True", "'yes'", "-5", "{'$tuple': [1]}"]
+
+
+def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: Shell) -> None:
+    command = [sys.executable, "-c", "from orders import *; asyncio.run(own())"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
+        try:
+            assert owner.stdout is not None
+            assert owner.stdout.readline() == "owner\n"
+            assert len(data(shop, "list shop.db")) == 4
+            assert data(shop, "check shop.db orders") == []
+            lines(shop, "signal shop.db waiting approved [1,2]")
+            assert data(shop, "cancel shop.db other")["cancelled"]
+            assert owner.communicate(timeout=30)[0] == "[1, 2]\nthe run 'other' was cancelled\n"
+        finally:
+            owner.kill()
+    assert lines(shop, "cancel shop.db waiting") == ["already ended: succeeded"]
+
+
+def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
+    python("resume([], 'waiting', lambda it: it.state == 'stuck')")
+    assert lines(shop, "show shop.db waiting")[-1].startswith("stuck: its program order is not")
+    assert lines(shop, "cancel shop.db waiting") == ["cancellation stored; the run is stuck"]
+    assert data(shop, "cancel shop.db waiting --force")["state"] == "cancelled"
+
+
+def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
+    for code in ("orders", "orders:order", "orders:PROGRAMS", "orders orders:order"):
+        assert lines(shop, f"check shop.db {code}") == ["no run would be stuck"]
+    shop.write("changed.py", ORDERS.replace("abs, -1", "abs, -2"))
+    [line] = lines(shop, "check shop.db changed", status=1)
+    assert line.startswith("the run 'waiting' is stuck: event ")
+    assert [run["id"] for run in data(shop, "check shop.db changed", status=1)] == ["waiting"]
+    assert sql("SELECT state FROM runs WHERE id = 'waiting'") == [("running",)]
+
+
+def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
+    waits = "lambda it: 'approved' in str(it.waits)"
+    python(f"resume(PROGRAMS, 'client', {waits}, order(1, CLIENTS['bank']))")
+    shop.write("orders.py", ORDERS.replace("Receipt", "Bill") + "OLD = {'orders.Receipt': Bill}")
+    renames, shared = "--renames orders:OLD", "--shared orders:CLIENTS"
+    assert len(data(shop, f"check shop.db orders {shared}", status=1)) == 2
+    assert len(data(shop, f"check shop.db orders {renames}", status=1)) == 1
+    assert data(shop, f"check shop.db orders {renames} {shared}") == []
+
+
+@pytest.mark.parametrize(("short", "long"), [("1w", "2w"), ("9.5d", "11d"), ("239h", "241h")])
+def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> None:
+    sql("UPDATE runs SET changed = changed - 10 * 86400")
+    for age in (long, "14401m", "864100s", "864100"):
+        assert data(shop, f"prune shop.db --older-than {age}") == {"deleted": 0}
+    assert lines(shop, f"prune shop.db --older-than {short}") == ["deleted runs: 2"]
+    assert sql("SELECT id FROM runs") == [("waiting",)]
+
+
+def test_prune_deletes_the_replies_in_another_store(shell: Shell) -> None:
+    shell.write("orders.py", ORDERS)
+    python("fill(store='cards.db')")
+    sql("UPDATE replies SET at = at - 1000", "cards.db")
+    lines(shell, "prune shop.db --older-than 15m --store cards.db")
+    assert sql("SELECT * FROM replies", "cards.db") == []
+
+
+def test_stored_text_has_no_control_characters(shop: Shell) -> None:
+    evil = "'a' || char(27, 10, 13, 127, 155, 8238) || 'b'"
+    sql(f"UPDATE runs SET call = {evil}, note = {evil}, waits = json_array({evil})")  # noqa: S608
+    sql(f"UPDATE events SET what = {evil}, body = {evil}")  # noqa: S608
+    shows = [f"show shop.db waiting --format {each}" for each in ("text", "mermaid", "html")]
+    for command in ("list shop.db", "list shop.db --json", "show shop.db paid --json", *shows):
+        said = shop.effactor("runs", *command.split())
+        assert said.status == 0
+        assert said.out.replace("\n", "").isprintable()
+    assert len(lines(shop, "list shop.db")) == 3
+
+
+def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    shop.write("empty.db", "")
+    sql("CREATE TABLE other (x)", "other.db")
+    sql("VACUUM INTO 'newer.db'")
+    sql("PRAGMA application_id = 1162232131", "newer.db")
+    sql("PRAGMA user_version = 99", "newer.db")
+    monkeypatch.setattr(database, "PATIENCE", 0.05)
+    with closing(sqlite3.connect("shop.db", isolation_level=None)) as other:
+        other.execute("BEGIN IMMEDIATE")
+        locked = shop.effactor("runs", "cancel", "shop.db", "waiting")
+    assert (locked.status, locked.err.count("\n")) == (2, 1)
+    assert "another process has locked it" in locked.err
+    for command, error in {
+        "list missing.db": "'missing.db' does not exist",
+        "prune shop.db --older-than 1 --store missing.db": "'missing.db' does not exist",
+        "list empty.db": "empty.db is empty",
+        "list orders.py": "it is not a file of effactor",
+        "list other.db": "it is not a file of effactor",
+        "list newer.db": "it has format 99",
+        "list shop.db --state done": "'done' is not one of 'running', ",
+        "show shop.db nobody": "has no run with the id 'nobody'",
+        "signal shop.db nobody x": "has no run with the id 'nobody'",
+        "cancel shop.db nobody --force": "has no run with the id 'nobody'",
+        "signal shop.db paid x": "the run 'paid' has ended",
+        "signal shop.db waiting x {a:1}": "VALUE must be JSON",
+        "signal shop.db waiting x False": "VALUE must be JSON",
+        "prune shop.db --older-than 1month": "--older-than must be seconds, or such as",
+        "prune shop.db": "missing option '--older-than'",
+        "check shop.db nowhere": "there is no module 'nowhere'",
+        "check shop.db orders:Card": "programs must be functions with @program",
+        "check shop.db orders --renames orders:Card": "renames must be a mapping",
+    }.items():
+        said = shop.effactor("runs", *command.split())
+        assert (said.status, said.out, said.err.count("\n")) == (2, "", 1), command
+        assert error in said.err
+    assert not (shop.folder / "missing.db").exists()
+    assert not (shop.folder / "empty.db").read_bytes()
+    assert sql("SELECT * FROM inbox") == []
