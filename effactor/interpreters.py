@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.run import Run, simulate
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.world.cancellation import cancel_anywhere
+    from effactor_interpreters.testing.crash_sweep import crash_sweep
 
 
 __all__ = [
@@ -56,6 +57,7 @@ __all__ = [
     "Verdict",
     "VirtualActorRegistry",
     "cancel_anywhere",
+    "crash_sweep",
     "dry_run",
     "explore",
     "replay",
@@ -88,6 +90,7 @@ _HOMES = {
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
     "cancel_anywhere": "effactor_interpreters.simulation.world.cancellation",
+    "crash_sweep": "effactor_interpreters.testing.crash_sweep",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "explore": "effactor_interpreters.simulation.exploration.explore",
     "replay": "effactor_interpreters.simulation.exploration.replay",

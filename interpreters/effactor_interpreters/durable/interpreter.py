@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, final
 from effactor._arguments import check_type, number
 from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
-from effactor.programs._exits import Interrupted
+from effactor.programs._exits import Exit, Interrupted
 from effactor_interpreters.durable.driver import Driver, Parts
 from effactor_interpreters.durable.journal import Journal
 from effactor_interpreters.durable.machine import Machine
@@ -122,16 +122,19 @@ class Durable:
             RunSuspended: If this object is left, or the system shuts down, before the run's end.
             StoreFailed: If the file cannot be written. A run that has started goes on when it can.
         """
-        driver = await self._start("run", program, id)
-        while driver.result is None:
-            await driver.changed()
-        if isinstance(driver.result, BaseException):
-            raise driver.result
-        outcome = self._values.loads_exit(driver.result)
+        outcome = await self._exit_of(program, id)
         if isinstance(outcome, Interrupted):
             raise RunCancelled(id)
         result: A = answer_of(outcome)
         return result
+
+    async def _exit_of(self, program: object, run: str) -> Exit[Any, Any]:
+        driver = await self._start("run", program, run)
+        while driver.result is None:
+            await driver.changed()
+        if isinstance(driver.result, BaseException):
+            raise driver.result
+        return self._values.loads_exit(driver.result)
 
     async def start(self, program: Program[Any, Any, Any], *, id: str) -> None:  # noqa: A002
         """Start a run unless this id has one, and return when it is stored. See `run`."""

@@ -264,6 +264,10 @@ class Machine(Contents):
             heapq.heappop(self._timers)
         return self._timers[0][0] if self._timers else None
 
+    def dues(self) -> list[float]:
+        """Return the times at which timers are due."""
+        return [due for due, _, key in self._timers if self._is_open(key)]
+
     def take_overdue(self, now: float) -> list[Event]:
         """Return the events of the timers that are due, each with its due time."""
         events: list[Event] = []

@@ -41,7 +41,7 @@ from effactor_interpreters.simulation.exploration.trials import (
     contradiction,
     watch,
 )
-from effactor_interpreters.simulation.reports.explain import explain, mermaid_of, page_of
+from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of, page_of
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
@@ -209,7 +209,7 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The result of `explore`. It is true if no run failed.
+    """The result of `explore` or `crash_sweep`. It is true if no run failed.
 
     Attributes:
         ok: Whether no run failed.
@@ -271,6 +271,8 @@ class Verdict:
     def __str__(self) -> str:
         if self.failure is not None:
             return self.failure.explain()
+        if self.strategy == SWEEP:
+            return f"crash sweep with {self.runs:,} runs (seed {self.seed}): no failure"
         text = f"{self.distinct:,} schedule{'' if self.distinct == 1 else 's'}"
         if self.strategy == "dpor":
             text = f"{self.runs:,} schedule{'' if self.runs == 1 else 's'}"

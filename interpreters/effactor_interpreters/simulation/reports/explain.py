@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.trials import Watched
 
 
+SWEEP: Final = "crash_sweep"
+"""The strategy in the results of this function."""
 _LATE: Final = " s late"
 
 
@@ -182,7 +184,8 @@ def _story(failure: Failure, width: int | None) -> list[str]:
     lines += ["", *([f"  raised:  {where}"] if where else [])]
     for number, line in enumerate(failure.passing):
         lines.append(f"  {'         ' if number else 'passes:  '}{one_line(line, _LINE)}")
-    return [*lines, f'{_REPLAY}replay({failure.scenario}, "{failure.token}")']
+    call = f"{SWEEP}(..., token=" if failure.strategy == SWEEP else f"replay({failure.scenario}, "
+    return [*lines, f'{_REPLAY}{call}"{failure.token}")']
 
 
 def mermaid_of(failure: Failure) -> str:
@@ -275,6 +278,8 @@ def _never(failure: Failure) -> str:
 
 
 def _how(failure: Failure) -> str:
+    if failure.strategy == SWEEP:
+        return f"found by run {failure.schedule:,} of the crash sweep of {failure.scenario}"
     if not failure.schedule:
         said = _counted(failure)
         return f"replayed from its token: {said or 'it fails in the default order'}"

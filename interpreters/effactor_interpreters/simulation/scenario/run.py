@@ -238,7 +238,7 @@ class Setup(NamedTuple):
         if not self.conditions.is_calm or repeated:
             world.expect_faults(repeated, mode)
         # In a copy, so that what a run does to context variables ends with it.
-        return copy_context().run(_run_in, world, self.scenario, self.max_steps)
+        return copy_context().run(run_in, world, self.scenario, self.max_steps)
 
     def repeat(self, script: Script, mode: Mode, chooser: Retracing | None = None) -> Run[Any]:
         """Run the scenario as a script says, within `guarded()`.
@@ -252,7 +252,8 @@ class Setup(NamedTuple):
         return run
 
 
-def _run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
+def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
+    """Run a scenario in a world, and end that."""
     decides.set(world.buggify)
     value: Any = None
     error: BaseException | None = None
