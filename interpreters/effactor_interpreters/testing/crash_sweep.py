@@ -43,7 +43,6 @@ from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import run_in
-from effactor_interpreters.simulation.world.store import SimulatedDatabase
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
@@ -78,7 +77,7 @@ class _Life(SimulatedWorld):
             Tape(UniformRandom(str(seed))), seed, Conditions(jitter=0, max_delay=0), 100
         )
         self.plan, self.crash, self.points = plan, crash, 0
-        self.disk: Any = dead.disk if dead else SimulatedDatabase("sim.db")
+        self.disk: Any = dead.disk if dead else self.database("sim.db")
         self.databases["sim.db"], self.disk.transact = self.disk, self._transact
         self.disk.disown()
         self.nanoseconds, self.records = (dead.nanoseconds, dead.records) if dead else (0, [])
