@@ -1,19 +1,21 @@
 """`effactor runs`: show and change the durable runs of a file, without becoming their owner."""
 
 # ruff: noqa: SLF001 - the journal is no part of the public API of `Durable`
+# pyright: reportPrivateUsage=false
 
 from __future__ import annotations
 
 import asyncio
 import json
 import re
-from dataclasses import asdict
+from collections.abc import Callable, Iterator  # noqa: TC003
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
+from effactor._fields import fields
 from effactor._quoting import one_line
 from effactor.cli._console import FINE, FOUND, WrongInput, document
 from effactor.cli._targets import load, load_module
@@ -35,7 +37,7 @@ _OF_FILE: Final = (click.Argument(["file"], type=_FILE), _JSON)
 _OF_RUN: Final = (*_OF_FILE, click.Argument(["run"], metavar="ID"))
 
 
-@click.group
+@click.group(no_args_is_help=False)
 def runs() -> None:
     """Show, signal, cancel, check and prune the durable runs in a file.
 
@@ -44,11 +46,11 @@ def runs() -> None:
     """
 
 
-def _using(file: Path, work: Any, programs: Any = (), renames: Any = None, **more: Any) -> Any:
+def _using(file: Path, work: Callable[[Durable], Any], programs: Any = (), **more: Any) -> Any:
     """Await *work* with a `Durable` that is not entered."""
 
     async def use() -> Any:
-        async with ActorSystem(renames=renames) as system:
+        async with ActorSystem(renames=more.pop("renames", None)) as system:
             return await work(Durable(system, file, programs, **more))
 
     if not file.stat().st_size:  # opening it would make it a journal
@@ -75,7 +77,7 @@ def list_runs(file: Path, state: str | None, *, as_json: bool) -> None:
     sql = "SELECT * FROM runs WHERE state = coalesce(?, state) ORDER BY rowid"
     found = [*map(status_of, _using(file, lambda it: it._journal.read(sql, state)))]
     lines = [f"{s.changed:%F %T}  {s.state:9}  {s.id:20}  {s.program}" for s in found]
-    _print([*map(asdict, found)], *lines or ["no runs"], as_json=as_json)
+    _print([dict(fields(s) or ()) for s in found], *lines or ["no runs"], as_json=as_json)
 
 
 @runs.command(params=[*_OF_RUN])
@@ -96,10 +98,12 @@ def show(file: Path, run: str, form: str, *, as_json: bool) -> None:
     notes.append(f"{status.state}: {status.reason}".removesuffix(": "))
     if as_json or form in {"text", "json"}:
         lines = [f"{n:5}  {each['at']:%F %T}  {each['text']}" for n, each in enumerate(events)]
-        data = asdict(status) | {"events": events, "inbox": inbox}
+        data = dict(fields(status) or ()) | {"events": events, "inbox": inbox}
         _print(data, *lines, *notes, as_json=as_json or form == "json")
     else:
-        document(getattr(_trace(run, events, notes), f"to_{form}")())
+        rows = enumerate(_rows(run, events, notes), 1)
+        records = tuple(TraceRecord(n, *row[:3], _Unquoted(row[3])) for n, row in rows)
+        document(getattr(Trace(records), f"to_{form}")())
 
 
 def _entry(at: float, kind: str, key: str, what: str, body: str) -> dict[str, Any]:
@@ -109,19 +113,16 @@ def _entry(at: float, kind: str, key: str, what: str, body: str) -> dict[str, An
     return {"at": time, "kind": kind, "key": key, "text": text, "value": value}
 
 
-def _trace(run: str, events: list[dict[str, Any]], notes: list[str]) -> Trace:
-    """Make arrows of the asks and tells, and notes of all else."""
-    rows: list[tuple[Any, str, str, str]] = []
-    for _, kind, key, text, value in map(dict.values, events):
+def _rows(run: str, events: list[Any], notes: list[str]) -> Iterator[tuple[Any, str, str, str]]:
+    """Yield kind, source, target and subject: arrows for asks and tells, and notes for all else."""
+    for _, kind, key, text, value in (each.values() for each in events):
         # A key is the verb, the path, the class and a digest; only the path may have spaces.
-        if kind == "step" and (sent := re.match(r"(ask|tell) (a new \S+|.+(?= \S+ \S+$)) ", key)):
-            message = text[sent.end() :].removesuffix(f" -> {value}")
-            answer = "failure" if value.startswith(("failed:", "died:")) else "reply"
-            rows += [(sent[1], run, sent[2], message), (answer, sent[2], run, value)]
+        if kind == "step" and (to := re.match(r"(ask|tell) (a new \S+|.+(?= \S+ \S+$)) ", key)):
+            yield to[1], run, to[2], text[to.end() :].removesuffix(f" -> {value}")
+            yield "failure" if re.match("failed:|died:", value) else "reply", to[2], run, value
         else:
-            rows.append(("io", run, run, text))
-    rows += [("io", run, run, note) for note in notes]
-    return Trace(tuple(TraceRecord(n, *r[:3], _Unquoted(r[3])) for n, r in enumerate(rows, 1)))
+            yield "io", run, run, text
+    yield from (("io", run, run, note) for note in notes)
 
 
 @runs.command(params=[*_OF_RUN])

@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 from contextlib import closing
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -95,7 +96,7 @@ TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 
 def python(code: str) -> None:
     """Run a coroutine of the module `orders`, and forget its classes."""
-    sys.path.insert(0, ".")
+    sys.path.insert(0, str(Path.cwd()))
     exec(f"from orders import *; asyncio.run({code})", {})  # noqa: S102
     del sys.modules["orders"]
 
@@ -264,6 +265,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
     assert (locked.status, locked.err.count("\n")) == (2, 1)
     assert "another process has locked it" in locked.err
     for command, error in {
+        "": "missing command",
         "list missing.db": "'missing.db' does not exist",
         "prune shop.db --older-than 1 --store missing.db": "'missing.db' does not exist",
         "list empty.db": "empty.db is empty",
