@@ -135,6 +135,7 @@ class Page(Document):
             with pytest.MonkeyPatch.context() as patch, redirect_stdout(output):
                 patch.setitem(sys.modules, "__main__", self.module)
                 if self.files:
+                    patch.chdir(self.folder)
                     patch.syspath_prepend(self.folder)  # pyright: ignore[reportUnknownMemberType]
                 super().evaluate(example, evaluator)
         finally:
