@@ -99,17 +99,19 @@ def test_a_restart_by_hand_keeps_the_state() -> None:
 
 
 def test_dpor_tries_both_orders_of_transactions() -> None:
-    seen: set[tuple[int, ...]] = set()
+    seen: set[tuple[tuple[int, int], ...]] = set()
 
     async def scenario(sim: Simulation) -> None:
         plain, other = await sim.system.spawn(StoredCart, "ada"), virtual(StoredCart, "ada")
         await plain.tell(1)
         await sim.system.tell(other, 2)
         await asyncio.sleep(1)
-        seen.add((sim.actor(plain).save_state(), sim.actor(other).save_state()))
+        carts: list[Any] = [sim.actor(plain), sim.actor(other)]
+        seen.add(tuple((cart.total, len(cart.handled)) for cart in carts))
 
     assert explore(scenario, 40, strategy="dpor", jitter=0).ok
-    assert seen == {(1, 3), (3, 2)}
+    # The second to commit has run its handler twice, if it loaded before the first commit.
+    assert seen == {((1, 1), (3, 1)), ((1, 1), (3, 2)), ((3, 1), (2, 1)), ((3, 2), (2, 1))}
 
 
 def test_stores_are_made_when_needed_stay_in_memory_and_are_closed(tmp_path: Path) -> None:
