@@ -64,9 +64,9 @@ def test_a_crash_comes_on_both_sides_of_the_commit() -> None:
     seen: set[tuple[int, int]] = set()
 
     async def scenario(sim: Simulation) -> None:
-        made: list[Cart] = []
-        actors: Any = {StoredCart: lambda: made.append(StoredCart()) or made[-1]}
-        carts = VirtualActorRegistry(sim.system, actors=actors)
+        made = [StoredCart(), StoredCart()]
+        unused = iter(made)
+        carts = VirtualActorRegistry(sim.system, actors={StoredCart: lambda: next(unused)})
         try:
             await carts.ask(StoredCart, "ada", 5)
         except ActorStopped:
