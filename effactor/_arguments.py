@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from effactor._quoting import quoted
@@ -83,3 +83,20 @@ def check_choice(where: str, argument: str, value: object, choices: tuple[str, .
     if value not in choices:
         known = '", "'.join(choices[:-1]) + f'" or "{choices[-1]}'
         raise ValueError(f'{where}: {argument} must be "{known}", got {quoted(value)}')
+
+
+def imported(where: str, module: str, package: str, extra: str) -> Any:
+    """Import a module of an optional package, or say how to install it."""
+    try:
+        return __import__(module, fromlist=["__name__"])  # quicker than `import_module`
+    except ModuleNotFoundError:
+        text = f"{where} needs {package}: pip install 'effactor[{extra}]'"
+        raise ModuleNotFoundError(text, name=module.partition(".")[0]) from None
+
+
+def did_you_mean(name: str, known: Iterable[str], most: int, cutoff: float = 0.6) -> str:
+    """Return the end of an error that lists the known names nearest to *name*, if there are any."""
+    import difflib  # here, because `import effactor` must be quick
+
+    nearest = difflib.get_close_matches(name, list(known), most, cutoff)
+    return f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""

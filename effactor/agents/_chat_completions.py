@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._arguments import seconds
+from effactor._arguments import imported, seconds
 from effactor._quoting import one_line
 from effactor.errors import ModelFailed
 
@@ -340,12 +340,7 @@ def _endpoint(url: str) -> str:
 
 
 def _httpx() -> Any:
-    try:
-        import httpx
-    except ModuleNotFoundError:
-        text = "ChatCompletions needs HTTPX: pip install 'effactor[http]'"
-        raise ModuleNotFoundError(text, name="httpx") from None
-    return httpx
+    return imported("ChatCompletions", "httpx", "HTTPX", "http")
 
 
 @cache

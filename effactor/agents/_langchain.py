@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from effactor._arguments import imported
 from effactor.agents._chat_completions import INCOMPLETE
 from effactor.errors import ModelFailed
 from effactor.programs._names import shown
@@ -36,13 +37,9 @@ class LangChainModel:
 
     def __post_init__(self) -> None:
         """Check the runnable."""
-        try:
-            from langchain_core.runnables import Runnable
-        except ModuleNotFoundError:
-            text = "LangChainModel needs LangChain: pip install 'effactor[langchain]'"
-            raise ModuleNotFoundError(text, name="langchain_core") from None
+        runnables = imported("LangChainModel", "langchain_core.runnables", "LangChain", "langchain")
         given: Any = self.runnable
-        if not isinstance(given, Runnable):
+        if not isinstance(given, runnables.Runnable):
             raise TypeError(
                 "LangChainModel: runnable must be a Runnable of LangChain, got a "
                 f"{type(given).__name__}; for a function, write RunnableLambda(function)"

@@ -163,7 +163,6 @@ level_option: Final = click.option(
     "level",
     type=click.Choice(["debug", "info", "warning", "error"]),
     default="warning",
-    show_default=True,
     help="Lowest level of log messages to print to stderr.",
 )
 

@@ -84,7 +84,6 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
     "form",
     type=click.Choice(["mermaid", "yaml", "json"]),
     default="mermaid",
-    show_default=True,
     help="Output format.",
 )
 def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", "json"]) -> int:
@@ -93,13 +92,8 @@ def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", 
         found = _read(file, modules, from_json if _is_json(file) else from_yaml)
     except BadFlow as error:
         raise WrongInput(f"{file}: {error.problems[0]}") from None
-    names = _registry(modules)
-    if form == "yaml":
-        text = found.to_yaml(names)
-    elif form == "json":
-        text = found.to_json(names)
-    else:
-        text = found.to_mermaid()
+    write = found.to_yaml if form == "yaml" else found.to_json
+    text = found.to_mermaid() if form == "mermaid" else write(_registry(modules))
     console.document(text.rstrip("\n"))
     return FINE
 

@@ -42,36 +42,16 @@ class _Commands(click.Group):
         return name, command, left
 
 
-def _show_version(context: click.Context, _option: click.Parameter, wanted: object) -> None:
-    if not wanted:
-        return
-    from importlib.metadata import PackageNotFoundError, version
-
-    try:
-        found = version("effactor")
-    except PackageNotFoundError:  # run from a checkout that is not installed
-        found = "(not installed)"
-    click.echo(f"effactor {found}")
-    context.exit()
-
-
 @click.group(
     cls=_Commands,
     no_args_is_help=False,
     invoke_without_command=True,
-    context_settings={"help_option_names": ["-h", "--help"]},
+    context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
     epilog="Exit status: 0 success, 1 failure found, 2 wrong input or output, 130 interrupted.",
 )
-@click.option(
-    "--version",
-    is_flag=True,
-    is_eager=True,
-    expose_value=False,
-    callback=_show_version,
-    help="Show the version and exit.",
-)
+@click.option("--version", is_flag=True, help="Show the version and exit.")
 @click.pass_context
-def cli(context: click.Context) -> None:
+def cli(context: click.Context, *, version: bool) -> None:
     """Run, test and draw actor workflows.
 
     MODULE:NAME is a name in a module. shop:checkout is the object that `from shop import checkout`
@@ -87,6 +67,14 @@ def cli(context: click.Context) -> None:
     effactor worker bank.transfers -l info
     effactor topics lag --broker redis://localhost
     """  # noqa: D301 - \b is click's mark for lines to keep
+    if version:
+        from importlib import metadata  # here, because it is slow to import
+
+        try:
+            click.echo(f"effactor {metadata.version('effactor')}")
+        except metadata.PackageNotFoundError:  # run from a checkout that is not installed
+            click.echo("effactor (not installed)")
+        context.exit()
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
 

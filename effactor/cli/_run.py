@@ -8,6 +8,7 @@ import os
 import stat
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -99,7 +100,7 @@ class Outcomes:
 
     def __init__(self) -> None:
         self.total: int = 0
-        self.counts: dict[str, int] = {}
+        self.counts: Counter[str] = Counter()
         self.notes: dict[str, list[str]] = {}
 
     def count(self, label: str, note: str) -> None:
@@ -109,17 +110,21 @@ class Outcomes:
             note: What else there is to say; empty for nothing.
         """
         self.total += 1
-        self.counts[label] = self.counts.get(label, 0) + 1
+        self.counts[label] += 1
         if note:
             self.notes.setdefault(label, []).append(note)
 
     def in_words(self) -> str:
         """Say it in one line."""
-        return ", ".join(f"{count:,} {label}" for label, count in self._ranked())
+        return ", ".join(f"{count:,} {label}" for label, count in self.counts.most_common())
 
     def as_json(self) -> dict[str, Any]:
         """Say it as plain data."""
-        return {"total": self.total, "outcomes": dict(self._ranked()), "notes": self.notes}
+        return {
+            "total": self.total,
+            "outcomes": dict(self.counts.most_common()),
+            "notes": self.notes,
+        }
 
     def table(self, seconds: float) -> RenderableType:
         """Say it as a table, most frequent label first.
@@ -132,16 +137,13 @@ class Outcomes:
         table.add_column(justify="right", style="bold", footer=f"{self.total:,}")
         table.add_column(footer=f"in {seconds:.2f} s{rate}")
         table.add_column(overflow="fold", style="dim")
-        for label, count in self._ranked():
+        for label, count in self.counts.most_common():
             notes = self.notes.get(label, [])
             shown = notes[:_NOTES]
             if len(notes) > _NOTES:
                 shown.append(f"... and {len(notes) - _NOTES:,} more")
             table.add_row(f"{count:,}", Text(printable(label)), Text(printable("\n".join(shown))))
         return table
-
-    def _ranked(self) -> list[tuple[str, int]]:
-        return sorted(self.counts.items(), key=lambda item: -item[1])
 
 
 @click.command
@@ -216,21 +218,13 @@ def _say_how_far(outcomes: Outcomes, lines: Lines | None, what: str) -> None:
     console.error(f"effactor: {what}")
 
 
-_FORMATS: Final[dict[str, Callable[[Trace], str]]] = {
-    "text": lambda trace: trace.to_text(),
-    "mermaid": lambda trace: trace.to_mermaid(),
-    "json": lambda trace: trace.to_json(),
-}
-
-
 @click.command("dry-run")
 @click.argument("target", metavar="MODULE:NAME")
 @click.option(
     "--format",
     "form",
-    type=click.Choice(list(_FORMATS)),
+    type=click.Choice(["text", "mermaid", "json"]),
     default="text",
-    show_default=True,
     help="Output format: a tree, a Mermaid sequence diagram, or all details as JSON.",
 )
 @click.option(
@@ -259,7 +253,7 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
     except (Livelock, SystemExit) as error:
         console.error(useful(error))
         return FOUND
-    console.document(_FORMATS[form](trace))
+    console.document(getattr(trace, f"to_{form}")())
     if isinstance(trace.outcome, Died):
         console.error(useful(trace.outcome.defect))
         return FOUND

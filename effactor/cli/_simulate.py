@@ -127,14 +127,12 @@ def _in_a_folder(
     "--schedules",
     type=click.IntRange(min=1),
     default=2000,
-    show_default=True,
     help="Largest number of schedules to try.",
 )
 @click.option(
     "--seed",
     type=click.IntRange(min=0),
     default=0,
-    show_default=True,
     help="Seed of the random schedules. The same seed tries the same schedules.",
 )
 @click.option(
@@ -142,14 +140,12 @@ def _in_a_folder(
     default="portfolio",
     metavar="NAME",
     callback=_a_strategy,
-    show_default=True,
     help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or with a depth, as in 'pct(2)'.",
 )
 @click.option(
     "--order",
     type=click.Choice(TASK_ORDERS),
     default="any",
-    show_default=True,
     help="Order in which ready tasks run: any, or exactly that of asyncio.",
 )
 @click.option(
@@ -157,14 +153,12 @@ def _in_a_folder(
     type=click.FloatRange(min=0),
     default=MAX_DELAY,
     metavar="SECONDS",
-    show_default=True,
     help="By how much in all sleeps, packets and messages may be late in one run; inf is allowed.",
 )
 @click.option(
     "--delivery",
     type=click.Choice(ORDERS),
     default="fifo",
-    show_default=True,
     help="Order in which messages arrive.",
 )
 @click.option("--lossy", is_flag=True, help="Any message may be lost.")
@@ -178,14 +172,12 @@ def _in_a_folder(
     "--max-steps",
     type=click.IntRange(min=1),
     default=MAX_STEPS,
-    show_default=True,
     help="Number of steps after which a schedule counts as a livelock.",
 )
 @click.option(
     "--jobs",
     type=click.IntRange(min=1),
     default=1,
-    show_default=True,
     help="Number of parallel processes.",
 )
 @click.option(

@@ -14,7 +14,6 @@ What `effactor run` takes:
 from __future__ import annotations
 
 import asyncio
-import difflib
 import importlib
 import inspect
 import os
@@ -31,6 +30,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 import click
 
 import effactor.cli._console as console
+from effactor._arguments import did_you_mean
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
@@ -99,9 +99,7 @@ def nearest(wanted: str, known: Iterable[str]) -> str:
     Returns:
         Text to append, such as `; did you mean 'checkout'?`; empty if nothing is near.
     """
-    public = [name for name in known if not name.startswith("_")]
-    near = difflib.get_close_matches(wanted, public, n=1)
-    return f"; did you mean {near[0]!r}?" if near else ""
+    return did_you_mean(wanted, (name for name in known if not name.startswith("_")), 1)
 
 
 def _imported(name: str) -> ModuleType:

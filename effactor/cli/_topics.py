@@ -29,7 +29,6 @@ def topics() -> None:
     show_envvar=True,
     metavar="URL",
     default="redis://localhost",
-    show_default=True,
     help="URL of the Redis server.",
 )
 def show_lag(topic: str | None, broker: str) -> int:

@@ -16,7 +16,7 @@ from returns.result import Success
 from typing_extensions import override
 
 from effactor._arguments import check_callable
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
 from effactor.actors._message import declared
 from effactor.errors import (
     ActorStopped,
@@ -43,31 +43,6 @@ if TYPE_CHECKING:
 
 
 Outcome = Literal["ok", "fail", "info"]
-
-
-def of_ask(error: object, ref: ActorRef[Any], message: object) -> Outcome:
-    """Tell how an ask ended that did not end with a reply.
-
-    Returns:
-        `"ok"` for a failure that the message declares, which is a reply; `"fail"` if the
-        message was certainly not handled; else `"info"`.
-    """
-    if isinstance(error, AskFailed):
-        return "fail" if _never_handled(error, ref, message) else "info"
-    # An actor that crashed raises its own exception to those who `await ref.ask(...)`.
-    return "ok" if is_one_of(error, declared(type(message)).failures) else "info"
-
-
-def _never_handled(error: AskFailed, ref: ActorRef[Any], message: object) -> bool:
-    match error:
-        case Unhandled() | MailboxFull() | MessageDropped():
-            about = error.message
-        case ActorStopped(delivered=False):
-            about = error.message
-        case _:
-            return False
-    # The error may be that of an ask which the handler made, half-way through.
-    return error.target.endswith(ref.path) and (about is message or about == message)
 
 
 Classes = tuple[type[Any], ...]
@@ -98,27 +73,33 @@ def _recorded(
 
 # Values, so that programs of equal operations are equal.
 @dataclass(frozen=True, slots=True)
-class _AskOutcome:
-    """What a failure of an ask says about the operation."""
+class _OutcomeOf:
+    """What an error says about an operation.
 
-    ref: ActorRef[Any]
-    message: Any
+    `"ok"` for a failure that the message declares, which is a reply; `"fail"` if the operation
+    certainly had no effect; else `"info"`.
+    """
+
     no_effect: Classes
+    ref: ActorRef[Any] | None = None  # if the operation is an ask
+    message: Any = None
 
     def __call__(self, error: object) -> Outcome:
         if is_one_of(error, self.no_effect):
             return "fail"
-        return of_ask(error, self.ref, self.message)
-
-
-@dataclass(frozen=True, slots=True)
-class _RunOutcome:
-    """What a failure of a program says about the operation."""
-
-    no_effect: Classes
-
-    def __call__(self, error: object) -> Outcome:
-        return "fail" if is_one_of(error, self.no_effect) else "info"
+        if self.ref is None:
+            return "info"
+        match error:
+            case Unhandled() | MailboxFull() | MessageDropped() | ActorStopped(delivered=False):
+                # The error may be that of an ask which the handler made, half-way through.
+                is_same = error.message is self.message or error.message == self.message
+                return "fail" if error.target.endswith(self.ref.path) and is_same else "info"
+            case AskFailed():
+                return "info"
+            case _:
+                # An actor that crashed raises its own exception to those who `await ref.ask(...)`.
+                failures = declared(class_of(self.message)).failures
+                return "ok" if is_one_of(error, failures) else "info"
 
 
 @dataclass(frozen=True, slots=True)
@@ -329,7 +310,7 @@ class History:
         """
         ask = free_ask(ref, message, timeout=timeout)
         recorded = message if operation is None else operation
-        return _recorded(self, recorded, ask, client, _AskOutcome(ref, message, no_effect))
+        return _recorded(self, recorded, ask, client, _OutcomeOf(no_effect, ref, message))
 
     def free_record(
         self,
@@ -353,7 +334,7 @@ class History:
             A program that ends as *program* does.
         """
         source = a_program("history.free_record", "program", program)
-        return _recorded(self, operation, source, client, _RunOutcome(no_effect))
+        return _recorded(self, operation, source, client, _OutcomeOf(no_effect))
 
     # ------------------------------------------------------------ in async code
 
@@ -407,8 +388,7 @@ class History:
         try:
             reply = await ref.ask(message, timeout=timeout)
         except BaseException as error:
-            sure = is_one_of(error, no_effect)
-            self.end("fail" if sure else of_ask(error, ref, message), number, error)
+            self.end(_OutcomeOf(no_effect, ref, message)(error), number, error)
             raise
         self.ok(number, reply)
         return reply
@@ -436,7 +416,7 @@ class History:
         try:
             answer = await awaitable
         except BaseException as error:
-            self.end("fail" if is_one_of(error, no_effect) else "info", number, error)
+            self.end(_OutcomeOf(no_effect)(error), number, error)
             raise
         self.ok(number, answer)
         return answer

@@ -6,16 +6,16 @@ end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent 
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Literal, final
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, count
-from effactor._quoting import quoted
+from effactor._quoting import one_line, quoted
 from effactor.consistency._history import History, RecordedOperation
 from effactor.consistency._model import Model, check_hashable
-from effactor.consistency._search import DeadEnd, Found, search
+from effactor.consistency._search import DeadEnd, Found, Search, Verdict
 from effactor.errors import Undecided
 
 if TYPE_CHECKING:
@@ -46,9 +46,6 @@ def operations_of(
             raise ValueError(f"{where}: two operations have the number {operation.number}")
         numbers.add(operation.number)
     return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)
-
-
-Verdict = Literal["ok", "violated", "unknown"]
 
 
 @dataclass(frozen=True)
@@ -108,8 +105,8 @@ def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | 
     last = len(times)
     step = max(1, min(4, _DIAGRAM_WIDTH // max(1, last)))
     column = {time: place * step for place, time in enumerate(times)}
-    name = max((len(_cut(row.client, _NAME)) for row in rows), default=0)
-    label = max((len(_cut(str(row), _LABEL)) for row in rows), default=0)
+    name = max((len(one_line(row.client, _NAME)) for row in rows), default=0)
+    label = max((len(one_line(str(row), _LABEL)) for row in rows), default=0)
     lines: list[str] = []
     for row in rows:
         begin = column[row.begin]
@@ -117,30 +114,13 @@ def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | 
             bar = "├" + "─" * (column[row.end] - begin - 1) + "┤"
         else:
             bar = "├" + "╌" * (last * step - begin - 1)
-        drawn = f"{_cut(row.client, _NAME):<{name}}  {_cut(str(row), _LABEL):<{label}}  "
+        drawn = f"{one_line(row.client, _NAME):<{name}}  {one_line(str(row), _LABEL):<{label}}  "
         drawn += " " * begin + bar
         note = notes.get(row.number)
         if note:
             drawn = f"{drawn:<{name + label + 4 + last * step}}  {note}"
         lines.append(drawn.strip() if not name else drawn.rstrip())
     return "\n".join(lines)
-
-
-def _cut(text: str, length: int) -> str:
-    return text if len(text) <= length else text[: length - 3] + "..."
-
-
-def duration(operation: RecordedOperation) -> str:
-    """Return the duration of an operation as text, if it is known.
-
-    Returns:
-        Such as ` (0.5 s)`; empty if it is not known, or took no time.
-    """
-    if operation.began_at is None or operation.ended_at is None:
-        return ""
-    if operation.began_at == operation.ended_at:
-        return ""
-    return f" ({operation.ended_at - operation.began_at:g} s)"
 
 
 LIMIT: Final = 1_000_000
@@ -272,55 +252,31 @@ def linearizable(
     explored = 0
     order: list[RecordedOperation] = []
     undecided: tuple[Hashable, Found] | None = None
+
+    def report(verdict: Verdict, **more: Any) -> Linearizability:
+        size = len(judged)
+        return Linearizability(verdict, size, explored, limit, model.name, len(parts), **more)
+
     for key, part in parts:
-        if explored >= limit and explored:
+        if explored >= limit:
             # What is left is as unknown as the part that took everything.
             undecided = undecided or (key, Found("unknown", (), 0))
             break
-        found = search(part, model, limit - explored)
+        found = Search(part, model).run(limit - explored)
         explored += found.configurations
         if found.verdict == "violated":
-            return _report("violated", judged, explored, limit, model, parts, key, found, part)
+            stuck, ends = found.stuck, found.dead_ends
+            assert stuck is not None
+            prefix = tuple(o for o in part if o.outcome == "ok" and _ended(o) < _ended(stuck))
+            violated = report("violated", part=key, stuck=stuck, dead_ends=ends)
+            return replace(violated, prefix=prefix, _answers=tuple(_answers(model, stuck, ends)))
         if found.verdict == "unknown":
             undecided = undecided or (key, found)
         order += found.order
-    if undecided is not None:
-        key, found = undecided
-        return _report("unknown", judged, explored, limit, model, parts, key, found, ())
-    return Linearizability("ok", len(judged), explored, limit, model.name, len(parts), tuple(order))
-
-
-def _report(
-    verdict: Verdict,
-    judged: Sequence[RecordedOperation],
-    explored: int,
-    limit: int,
-    model: Model[Any],
-    parts: Sequence[tuple[Hashable, Sequence[RecordedOperation]]],
-    key: Hashable,
-    found: Found,
-    part: Sequence[RecordedOperation],
-) -> Linearizability:
-    stuck = found.stuck
-    prefix: tuple[RecordedOperation, ...] = ()
-    answers: tuple[str, ...] = ()
-    if stuck is not None and verdict == "violated":
-        end = _ended(stuck)
-        prefix = tuple(o for o in part if o.outcome == "ok" and _ended(o) < end)
-        answers = tuple(_answers(model, stuck, found.dead_ends))
-    return Linearizability(
-        verdict,
-        len(judged),
-        explored,
-        limit,
-        model.name,
-        len(parts),
-        part=key,
-        stuck=stuck,
-        prefix=prefix,
-        dead_ends=found.dead_ends,
-        _answers=answers,
-    )
+    if undecided is None:
+        return report("ok", order=tuple(order))
+    key, found = undecided
+    return report("unknown", part=key, stuck=found.stuck, dead_ends=found.dead_ends)
 
 
 def _parts(
@@ -350,9 +306,7 @@ def _answers(
         elif any(answer == stuck.result for answer in allowed):
             would = "the result is possible, but then a later operation is not"
         else:
-            would = (
-                f"the result must be {' or '.join(quoted(answer, _WIDTH) for answer in allowed)}"
-            )
+            would = f"the result must be {' or '.join(quoted(each, _WIDTH) for each in allowed)}"
         when = f"after {end.order[-1]}" if end.order else "at the start"
         lines.append(f"{when}, the state is {state}: {would}")
     if len(dead_ends) > _STATES:
@@ -368,4 +322,6 @@ def _ended(operation: RecordedOperation) -> float:
 
 def _called(operation: RecordedOperation) -> str:
     by = f" by {operation.client}" if operation.client else ""
-    return f"{operation}{by}{duration(operation)}"
+    began, ended = operation.began_at, operation.ended_at
+    took = 0 if began is None or ended is None else ended - began
+    return f"{operation}{by} ({took:g} s)" if took else f"{operation}{by}"

@@ -61,7 +61,14 @@ class Model(Generic[S]):
         Raises:
             TypeError: If *initial* is not hashable, or another argument is not a function.
         """
-        _check(initial, apply, partition, read_only)
+        check_hashable("Model", "initial", initial)
+        if not callable(apply):
+            raise TypeError(
+                f"Model: expected a function of a state and an operation, got {quoted(apply)}"
+            )
+        check_callable("Model", "partition", partition, "a function of an operation", optional=True)
+        expected = "a function of an operation and a result"
+        check_callable("Model", "read_only", read_only, expected, optional=True)
 
         def outcomes(state: S, operation: Any) -> Iterable[tuple[S, Any]]:
             outcome = apply(state, operation)
@@ -99,12 +106,9 @@ class Model(Generic[S]):
         Raises:
             TypeError: If *initial* is not hashable, or another argument is not a function.
         """
-        _check(initial, outcomes, partition, read_only)
-        model = cls(initial, lambda state, operation: None, name="model")  # noqa: ARG005
+        apply: Any = outcomes  # for the checks and the name; it is replaced below
+        model = cls(initial, apply, name=name, partition=partition, read_only=read_only)
         model.outcomes = outcomes
-        model.name = name or getattr(outcomes, "__name__", "model")
-        model.partition = partition
-        model.read_only = read_only
         return model
 
     @override
@@ -152,17 +156,6 @@ class IfTold:
     @override
     def __repr__(self) -> str:
         return quoted(self.value)
-
-
-def _check(initial: object, function: Any, partition: Any, read_only: Any) -> None:
-    check_hashable("Model", "initial", initial)
-    if not callable(function):
-        raise TypeError(
-            f"Model: expected a function of a state and an operation, got {quoted(function)}"
-        )
-    check_callable("Model", "partition", partition, "a function of an operation", optional=True)
-    expected = "a function of an operation and a result"
-    check_callable("Model", "read_only", read_only, expected, optional=True)
 
 
 def check_hashable(where: str, what: str, value: object) -> None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor.consistency._history import RecordedOperation
     from effactor.consistency._model import Model
 
-Answer = Literal["ok", "violated", "unknown"]
+Verdict = Literal["ok", "violated", "unknown"]
 
 # The operations ordered so far, last one first: (operation, the ones before) or None.
 Path = tuple["RecordedOperation", Any] | None
@@ -63,26 +63,19 @@ class Found:
         dead_ends: The different states in which it was tried in vain.
     """
 
-    verdict: Answer
+    verdict: Verdict
     order: tuple[RecordedOperation, ...]
     configurations: int
     stuck: RecordedOperation | None = None
     dead_ends: tuple[DeadEnd, ...] = ()
 
 
-def search(operations: Sequence[RecordedOperation], model: Model[Any], limit: int) -> Found:
-    """Look for an order of operations that a model allows.
+class Search:
+    """The records of one history, linked, and what is needed to take operations out.
 
-    Args:
-        operations: Those with outcome `"ok"` must be in the order, those with `"info"` may
-            be; those with `"fail"` must have been left out.
-        limit: How many configurations to explore at most: it bounds time and memory.
+    Operations with outcome `"ok"` must be in the order, and those with `"info"` may be. Those with
+    `"fail"` must have been left out.
     """
-    return _Search(operations, model).run(limit)
-
-
-class _Search:
-    """The records of one history, linked, and what is needed to take operations out."""
 
     def __init__(self, operations: Sequence[RecordedOperation], model: Model[Any]) -> None:
         self.model: Model[Any] = model
@@ -130,6 +123,7 @@ class _Search:
                 unknown.append((operation.value, bit))
 
     def run(self, limit: int) -> Found:
+        """Look for an order that the model allows, in at most *limit* configurations."""
         following, previous, ends = self.next, self.previous, self.ends
         records, bits, twins, reads = self.records, self.bits, self.twins, self.reads
         outcomes = self.model.outcomes

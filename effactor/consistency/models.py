@@ -258,13 +258,9 @@ def key_value(initial: Mapping[Any, Hashable] | None = None) -> Model[Items]:
 
 
 def _is_read(operation: Any, result: Any) -> bool:
-    match operation:
-        case Read() | Contains() | Members() | Get():
-            return True
-        case CompareAndSet():
-            return result is False
-        case _:
-            return False
+    if isinstance(operation, CompareAndSet):
+        return result is False
+    return isinstance(operation, Read | Contains | Members | Get)
 
 
 def _without(items: Items, key: Hashable) -> Items:

@@ -7,12 +7,15 @@ written flows: `flow[2].guard[1]` is the second step of the flow in a `guard`.
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import effactor.flow._nodes as nodes
 from effactor.flow._arguments import is_flow
 from effactor.flow._step_table import BEFORE, fields_of
 from effactor.programs._names import name_of_function
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
 
 
 def before(node: Any) -> Any:
@@ -48,9 +51,33 @@ def inside(node: Any) -> list[tuple[str, Any]]:
     return found
 
 
-def place_of(place: str, chain: list[Any], index: int) -> str:
-    """Say where a step of a chain is. A step that is alone has the place of its chain."""
-    return place if len(chain) == 1 else f"{place}[{index}]"
+def numbered(chain: list[Any], place: str) -> list[str]:
+    """Return where the nodes of a chain are written, if the chain is at *place*."""
+    return [place] if len(chain) == 1 else [f"{place}[{index}]" for index in range(len(chain))]
+
+
+def inner_first(
+    flow: Any, places_of: Callable[[list[Any], str], list[str]] = numbered
+) -> Iterator[list[tuple[Any, str]]]:
+    """Yield each chain of a flow once, after the chains inside it, as nodes with their places.
+
+    Without recursion: a flow may be thousands of nodes deep.
+    """
+    done: set[int] = set()
+    work: list[tuple[Any, str, bool]] = [(flow, "flow", False)]
+    while work:
+        each, place, ready = work.pop()
+        if id(each) in done:
+            continue
+        chain = chain_of(each)
+        placed = list(zip(chain, places_of(chain, place), strict=True))
+        if ready:
+            done.add(id(each))
+            yield placed
+            continue
+        work.append((each, place, True))
+        for node, at in reversed(placed):
+            work += [(part, f"{at}{where}", False) for where, part in reversed(inside(node))]
 
 
 def as_read(problem: str) -> list[tuple[bool, int, str]]:

@@ -19,7 +19,7 @@ from effactor._type_hints import union
 from effactor.agents._agent import AgentActor
 from effactor.agents._card import types_of
 from effactor.flow._arguments import a_flow, is_flow
-from effactor.flow._chains import as_read, before, chain_of, inside, place_of
+from effactor.flow._chains import as_read, before, inner_first, numbered
 from effactor.flow._nodes import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 from effactor.flow.quorum import QuorumResult
@@ -172,26 +172,15 @@ class Checking:
 
     def whole(self, flow: Flow[Any, Any]) -> tuple[Problem, ...]:
         """Check a flow: inner flows first, without recursion, and each node once."""
-        work: list[tuple[Any, str, bool]] = [(flow, "flow", False)]
-        while work:
-            each, place, ready = work.pop()
-            if id(each) in self._types:
-                continue
-            chain = chain_of(each)
-            places = self._places_of(chain, place)
-            if ready:
-                for node, at in zip(chain, places, strict=True):
-                    if id(node) not in self._types:
-                        self._types[id(node)] = self._of(node, at)
-                continue
-            work.append((each, place, True))
-            for node, at in reversed(list(zip(chain, places, strict=True))):
-                work += [(part, f"{at}{where}", False) for where, part in reversed(inside(node))]
+        for chain in inner_first(flow, self._places_of):
+            for node, place in chain:
+                if id(node) not in self._types:
+                    self._types[id(node)] = self._of(node, place)
         return tuple(sorted(self._problems, key=lambda problem: as_read(problem.place)))
 
     def _places_of(self, chain: list[Any], place: str) -> list[str]:
         if id(chain[-1]) not in self._written:
-            return [place_of(place, chain, n) for n in range(len(chain))]
+            return numbered(chain, place)
         places: list[str] = []
         at = ""
         for node in reversed(chain):

@@ -18,6 +18,7 @@ from uuid import UUID
 
 from typing_extensions import TypeVar, override
 
+from effactor._arguments import imported
 from effactor._fields import fields, hidden_names_of
 from effactor._quoting import class_of, error_text, one_line, quoted
 from effactor._type_hints import module_of, named, unaliased
@@ -353,10 +354,4 @@ _UNDECLARED: Final = tuple(form for each in _KNOWN for form in _forms_of(each))
 
 
 def _msgspec() -> Any:
-    try:
-        import msgspec
-    except ModuleNotFoundError:
-        raise ModuleNotFoundError(
-            "Codec needs msgspec: pip install 'effactor[topics]'", name="msgspec"
-        ) from None
-    return msgspec
+    return imported("Codec", "msgspec", "msgspec", "topics")

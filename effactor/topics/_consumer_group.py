@@ -8,6 +8,7 @@ time, so messages with the same key stay in order.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, final
 
 from typing_extensions import TypeVar
@@ -40,32 +41,20 @@ class Assigned(NamedTuple):
     lease: int
 
 
+@dataclass(eq=False, slots=True, kw_only=True)
 class _Partition(Generic[M]):
-    """What a group knows of a partition."""
+    """What a group knows of a partition. `dump` writes the fields in this order."""
 
-    __slots__ = (
-        "holder",
-        "is_busy",
-        "lease",
-        "left_since",
-        "next",
-        "seen",
-        "taken",
-        "tries",
-        "until",
-    )
-
-    def __init__(self, first: int) -> None:
-        self.next: int = first  # offset of the first message that is not acknowledged
-        self.taken: int = first  # offset behind the last message that the holder has
-        self.seen: int = first  # offset of the first message that no member has had
-        self.holder: M | None = None
-        self.until: float = 0.0  # when the holder's lease ends
-        self.lease: int = 0
-        self.is_busy: bool = False  # whether the holder handles messages from `next` on
-        self.tries: int = 0  # how many members have had that message
-        # Since when it is free and has messages, and members have left it to others.
-        self.left_since: float | None = None
+    holder: M | None = None
+    is_busy: bool = False  # whether the holder handles messages from `next` on
+    lease: int = 0
+    # Since when it is free and has messages, and members have left it to others.
+    left_since: float | None = None
+    next: int  # offset of the first message that is not acknowledged
+    seen: int  # offset of the first message that no member has had
+    taken: int  # offset behind the last message that the holder has
+    tries: int = 0  # how many members have had the message at `next`
+    until: float = 0.0  # when the holder's lease ends
 
     def is_free(self, now: float) -> bool:
         """Whether any member may take the partition: it has no holder, or the lease has ended."""
@@ -82,7 +71,7 @@ class ConsumerGroup(Generic[M]):
     def __init__(self, first: Sequence[int]) -> None:
         """Begin with the message of this offset in each partition."""
         self.members: Final[dict[M, float]] = {}  # with the seconds of their leases
-        self._partitions = [_Partition[M](offset) for offset in first]
+        self._partitions = [_Partition[M](next=at, seen=at, taken=at) for at in first]
         self._turn = 0  # where the search for a message begins, so that no partition starves
 
     def join(self, member: M, lease: float) -> None:

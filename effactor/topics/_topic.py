@@ -209,18 +209,16 @@ class Subscription(Generic[M]):
     def __post_init__(self) -> None:
         """Check the fields."""
         where = "Subscription"
-        if isinstance(self.topics, str):
-            raise TypeError(
-                f"{where}: topics must be a Topic, a Prefix or a function of a name, got "
-                f"{quoted(self.topics)}; write topic({quoted(self.topics)}, ...) or "
-                f"Prefix({quoted(self.topics)})"
-            )
         is_function = callable(self.topics) and not isinstance(self.topics, type)
         if not (is_function or hasattr(self.topics, "partitions")):
-            raise TypeError(
-                f"{where}: topics must be a Topic, a Prefix or a function of a name, got "
-                f"{quoted(self.topics)}"
+            got = quoted(self.topics)
+            hint = (
+                f"; write topic({got}, ...) or Prefix({got})"
+                if isinstance(self.topics, str)
+                else ""
             )
+            expected = "a Topic, a Prefix or a function of a name"
+            raise TypeError(f"{where}: topics must be {expected}, got {got}{hint}")
         if self.group is not None:
             if not isinstance(self.group, str) or not self.group:  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise ValueError(

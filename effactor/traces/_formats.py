@@ -331,7 +331,6 @@ _ROWS: Final = 200
 _ROW: Final = 26.0
 _COLUMN: Final = 230.0
 _EDGE: Final = 16.0
-_RETURNS: Final = frozenset({"reply", "started", "failure"})
 
 
 def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
@@ -369,7 +368,7 @@ def sequence(records: Sequence[TraceRecord]) -> str:
         if start == end:
             parts.append(f'<circle class="c" cx="{start:.1f}" cy="{y - 8:.1f}" r="3"/>')
         else:
-            kind = "d" if record.kind in _RETURNS else "l"
+            kind = "d" if record.kind in _OUTCOMES else "l"
             parts.append(line(start, y, end, y, arrow=True, kind=kind))
         parts.append("</g>")
     if len(records) > len(drawn):

@@ -91,6 +91,19 @@ _ENDINGS: Final[tuple[tuple[type[Any], str, str], ...]] = (
 )
 
 
+_SENTENCES: Final[dict[Kind, str]] = {
+    "ask": "ask {target} {subject}",
+    "tell": "tell {target} {subject}",
+    "publish": "publish {subject} to {target}",
+    "reply": "replies {subject}",
+    "failure": "fails with {subject}",
+    "started": "reports its start",
+    "restart": "restarts after {subject}",
+    "lookup": "look up {target}",
+    "unstashed": "handles stashed {subject}",
+}
+
+
 def brief(value: object, width: int = 60) -> str:
     """Return the short text of a message, without the names of its fields.
 
@@ -112,38 +125,20 @@ def sentence(record: TraceRecord) -> str:
     """Describe a record in words, without its source."""
     target, subject = record.target, record.subject
     match record.kind:
-        case "ask" | "tell":
-            return f"{record.kind} {target} {shown(subject)}"
-        case "publish":
-            return f"publish {shown(subject)} to {target}"
-        case "reply":
-            return f"replies {shown(subject)}"
-        case "failure":
-            return f"fails with {shown(subject)}"
+        case kind if kind in _SENTENCES:
+            return _SENTENCES[kind].format(target=target, subject=shown(subject))
+        case "start" | "join" | "watch" | "unwatch" | "crash":
+            return f"{record.kind} {target}"
         case "spawn":
             return f"spawn {made_by(subject)} as {target}"
-        case "start":
-            return f"start {target}"
         case "wake":
             return str(subject or "continues")
         case "io":
             return str(subject)
-        case "started":
-            return "reports its start"
-        case "restart":
-            return f"restarts after {shown(subject)}"
         case "stop":
             return f"stop {target}" + ("" if subject in {None, "graceful"} else f" ({subject})")
-        case "join" | "watch" | "unwatch":
-            return f"{record.kind} {target}"
-        case "lookup":
-            return f"look up {target}"
         case "sleep":
             return f"sleep {seconds(subject)}"
-        case "unstashed":
-            return f"handles stashed {shown(subject)}"
-        case "crash":
-            return f"crash {target}"
         case "fault":
             return f"fault: {subject}"
         case "end":

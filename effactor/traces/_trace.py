@@ -7,10 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-import effactor.traces._formats as as_json
-import effactor.traces._formats as html
-import effactor.traces._formats as mermaid
-import effactor.traces._formats as text
+import effactor.traces._formats as formats
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -48,7 +45,7 @@ class Trace:
         Returns:
             A line for each record.
         """
-        return text.to_text(self.records)
+        return formats.to_text(self.records)
 
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.
@@ -58,7 +55,7 @@ class Trace:
             shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always
             complete.
         """
-        return mermaid.to_mermaid(self.records)
+        return formats.to_mermaid(self.records)
 
     def to_json(self, *, indent: int | None = 2) -> str:
         """Write the trace as JSON.
@@ -70,7 +67,7 @@ class Trace:
             An object with `records` and `outcome`. A message is an object with `type` and `fields`,
             without fields that its class excludes from its repr. Equal traces have equal JSON.
         """
-        return as_json.to_json(self, indent)
+        return formats.to_json(self, indent)
 
     def to_html(self) -> str:
         """Draw the trace as a sequence diagram in HTML.
@@ -79,11 +76,11 @@ class Trace:
             An element for any page. It needs no script and no network. Texts are cut to fit,
             and at most 200 records are drawn.
         """
-        return html.sequence(self.records)
+        return formats.sequence(self.records)
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
         """Show the diagram in a notebook."""
-        return html.for_notebooks(self.to_text(), self.to_html())
+        return formats.for_notebooks(self.to_text(), self.to_html())
 
     @override
     def __str__(self) -> str:

@@ -29,7 +29,7 @@ The command `effactor` runs, simulates and draws programs from a shell. It needs
 
 def page() -> str:
     """Return the text of the page."""
-    context = click.Context(cli, info_name="effactor")
+    context = click.Context(cli, info_name="effactor", **cli.context_settings)
     return "\n".join([HEAD, *_command(cli, context), *_commands(cli, context)])
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import inspect
 import logging
 import warnings
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, final
 
 from typing_extensions import override
 
+from effactor._arguments import did_you_mean
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
@@ -130,8 +130,7 @@ class Agents:
     def check(self, where: str, type_: str) -> None:
         """Refuse a type that has no builder."""
         if type_ not in self._builders:
-            nearest = difflib.get_close_matches(type_, self._builders, 3, 0.5)
-            hint = f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
+            hint = did_you_mean(type_, self._builders, 3, 0.5)
             raise LookupError(f"{where}: no agents of type {type_!r} are registered{hint}")
 
     def begin(self, agent_id: AgentId) -> Agent | None:

@@ -19,8 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
     from contextlib import AbstractContextManager
 
-    from opentelemetry.context import Context
-    from opentelemetry.trace import Span, TracerProvider
+    from opentelemetry.trace import TracerProvider
 
     from effactor.compat.autogen._agents import Agent
     from effactor.compat.autogen._contexts import Delivery
@@ -128,45 +127,6 @@ _OPERATIONS: Final = {"send": "publish", "ack": "receive"}
 _PRODUCERS: Final = {"create", "send", "publish"}
 
 
-class Tracing:
-    """Makes the spans `create`, `send`, `publish`, `process` and `ack`."""
-
-    def __init__(self, provider: TracerProvider) -> None:
-        # Imported here, because only users with a provider have installed the library.
-        from opentelemetry import context, trace
-
-        self._kinds = trace.SpanKind
-        self._tracer = provider.get_tracer("effactor LocalAgentEngine")
-        self.here: Callable[[], Context] = context.get_current  # what `span` takes as a parent
-
-    def span(
-        self,
-        operation: str,
-        destination: AgentId | MessageChannel | None,
-        message: Any = None,
-        parent: Any = None,
-    ) -> AbstractContextManager[Span]:
-        """Make a span of what happens in a `with` block.
-
-        *parent* is the place of another span; None is the one in which this is called.
-        """
-        to = ""
-        if isinstance(destination, AgentId):
-            to = f"{destination.type}.({destination.key})-A"
-        elif destination is not None:
-            to = f"{destination.topic}.({destination.source})-T"
-        attributes = {
-            "messaging.operation": _OPERATIONS.get(operation, operation),
-            "messaging.destination": to,
-        }
-        if message is not None:
-            attributes["messaging.message.type"] = type(message).__name__
-        kind = self._kinds.PRODUCER if operation in _PRODUCERS else self._kinds.CONSUMER
-        return self._tracer.start_as_current_span(
-            f"effactor {operation} {to}".rstrip(), parent, kind, attributes
-        )
-
-
 EVENTS: Final = logging.getLogger(EVENT_LOGGER_NAME)
 _NO_SPAN: Final = nullcontext()
 
@@ -175,7 +135,15 @@ class Observer:
     """What an engine tells of its messages. The engine asks first whether anybody listens."""
 
     def __init__(self, provider: TracerProvider | None, *, ignores_errors: bool) -> None:
-        self._tracing = None if provider is None else Tracing(provider)
+        self._tracer = (
+            None if provider is None else provider.get_tracer("effactor LocalAgentEngine")
+        )
+        if provider is not None:
+            # Imported here, because only users with a provider have installed the library.
+            from opentelemetry import context, trace
+
+            self._kinds = trace.SpanKind
+            self._here = context.get_current  # what `_span` takes as a parent
         self._ignores_errors = ignores_errors
         self._errors: list[Exception] = []
         self._serializers: dict[str, MessageSerializer[Any]] = {}
@@ -183,7 +151,7 @@ class Observer:
     @property
     def is_wanted(self) -> bool:
         """Whether somebody listens."""
-        return self._tracing is not None or EVENTS.isEnabledFor(logging.INFO)
+        return self._tracer is not None or EVENTS.isEnabledFor(logging.INFO)
 
     def register(self, serializers: Iterable[MessageSerializer[Any]]) -> None:
         """Use serializers for the log."""
@@ -259,8 +227,8 @@ class Observer:
 
     def _mark(self, delivery: Delivery) -> None:
         delivery.is_observed = True
-        if self._tracing is not None:
-            delivery.trace = self._tracing.here()
+        if self._tracer is not None:
+            delivery.trace = self._here()
 
     def _span(
         self,
@@ -269,9 +237,27 @@ class Observer:
         message: Any,
         parent: Any = None,
     ) -> AbstractContextManager[Any]:
-        if self._tracing is None:
+        """Make the span `create`, `send`, `publish`, `process` or `ack` of a `with` block.
+
+        *parent* is the place of another span; None is the one in which this is called.
+        """
+        if self._tracer is None:
             return _NO_SPAN
-        return self._tracing.span(operation, destination, message, parent)
+        to = ""
+        if isinstance(destination, AgentId):
+            to = f"{destination.type}.({destination.key})-A"
+        elif destination is not None:
+            to = f"{destination.topic}.({destination.source})-T"
+        attributes = {
+            "messaging.operation": _OPERATIONS.get(operation, operation),
+            "messaging.destination": to,
+        }
+        if message is not None:
+            attributes["messaging.message.type"] = type(message).__name__
+        kind = self._kinds.PRODUCER if operation in _PRODUCERS else self._kinds.CONSUMER
+        return self._tracer.start_as_current_span(
+            f"effactor {operation} {to}".rstrip(), parent, kind, attributes
+        )
 
     # ------------------------------------------------------------ errors
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from typing_extensions import override
 
+from effactor._arguments import check_callable
 from effactor._quoting import error_text, quoted
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
@@ -52,8 +53,7 @@ class EventBus:
             event_type: The type.
             handler: An `async` function of the message. It is called once for each subscription.
         """
-        if not callable(handler):
-            raise TypeError(f"subscribe: handler must be a function, got {quoted(handler)}")
+        check_callable("subscribe", "handler", handler, "a function")
         self._subscribers.setdefault(event_type, []).append(handler)
 
     def unsubscribe(self, event_type: str, handler: EventHandler) -> None:

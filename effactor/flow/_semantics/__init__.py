@@ -25,7 +25,7 @@ from effactor.flow._semantics import concurrency, steps
 from effactor.flow._semantics.steps import Place
 from effactor.programs._program import FlatMap, Named, Pure
 from effactor.programs._retries import TimedOut
-from effactor.programs._structure import FunctionValue
+from effactor.programs._structure import FunctionValue, slotted
 
 if TYPE_CHECKING:
     from effactor.flow._flow import Flow
@@ -39,13 +39,11 @@ def program_of(flow: Flow[Any, Any], given: Any) -> Program[Any, Exception]:
     return Named(FlatMap(Pure(given), Whole(flow)), "flow")
 
 
+@slotted
 class Whole(FunctionValue):
     """The function that runs a whole flow, and what `notify` and `divert_to` start beside it."""
 
-    __slots__ = ("flow",)
-
-    def __init__(self, flow: Flow[Any, Any]) -> None:
-        self.flow: Flow[Any, Any] = flow
+    flow: Flow[Any, Any]
 
     def __call__(self, given: Any) -> Program[Any, Exception]:
         """Return the program."""

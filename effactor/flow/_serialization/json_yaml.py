@@ -7,7 +7,7 @@ from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._arguments import check_type
+from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
 from effactor.flow._checking import Checking, Problem
 from effactor.flow._nodes import BadFlow
@@ -54,7 +54,7 @@ def to_yaml(flow: Flow[Any, Any], registry: Names | None = None) -> str:
         BadFlow: As for `to_dict`.
         ModuleNotFoundError: If PyYAML is not installed.
     """
-    yaml = _yaml("to_yaml")
+    yaml = imported("to_yaml", "yaml", "PyYAML", "yaml")
     # JSON first: it has no objects that stand in two places, which YAML would write as such.
     plain = json.loads(json.dumps(to_dict(flow, registry)))
     text: str = yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, width=100)
@@ -111,7 +111,7 @@ def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
 
 
 def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
-    yaml = _yaml("from_yaml")
+    yaml = imported("from_yaml", "yaml", "PyYAML", "yaml")
     from effactor.flow._serialization.yaml_loader import Loader
 
     try:
@@ -158,12 +158,3 @@ def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 def _a_text(where: str, text: Any) -> None:
     check_type(where, "text", text, str, "a string", "; for a file use path.read_text()")
-
-
-def _yaml(where: str) -> Any:
-    try:
-        import yaml
-    except ModuleNotFoundError:
-        text = f"{where} needs PyYAML: pip install 'effactor[yaml]'"
-        raise ModuleNotFoundError(text, name="yaml") from None
-    return yaml

@@ -7,13 +7,13 @@ short name if no other object has the same short name.
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterator, Mapping
 from types import BuiltinMethodType, MethodType, ModuleType
 from typing import Any, Final, TypeAlias
 
 from typing_extensions import override
 
+from effactor._arguments import did_you_mean
 from effactor._quoting import quoted
 from effactor.flow._flow import Flow
 from effactor.flow.quorum import QuorumResult
@@ -148,9 +148,7 @@ class Registry(Mapping[str, Any]):
         if len(found) > 1:
             return f"{name!r} is ambiguous: write {' or '.join(map(repr, found))}"
         known = dict.fromkeys((*self, *self._short, *self._ordinary))
-        nearest = difflib.get_close_matches(name, list(known), 3, 0.6)
-        meant = f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
-        return f"{quoted(name)} is not in the registry{meant}"
+        return f"{quoted(name)} is not in the registry{did_you_mean(name, known, 3)}"
 
 
 def _members(module: ModuleType) -> Iterator[tuple[str, Any]]:

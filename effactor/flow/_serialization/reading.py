@@ -6,9 +6,9 @@ checked as there. Nothing is imported or evaluated: names mean what the registry
 
 from __future__ import annotations
 
-import difflib
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor._arguments import did_you_mean
 from effactor._quoting import one_line, quoted
 from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
 from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
@@ -225,30 +225,26 @@ class Reading:
                 return self._function(value["function"], way)
             case "flow" | "next":
                 return self.flow(value, way)
+            case "flows" if is_list(value):
+                return [self.flow(form, (*way, index)) for index, form in enumerate(value)]
             case "flows":
-                return self._flows(value, way)
+                self._wrong(way, f"a list of flows, got {quoted(value)}")
+                return [_NOTHING]
             case "function":
                 return self._function(value, way)
+            case "cases" if is_mapping(value):
+                return {
+                    self._object(t, way): self.flow(form, (*way, t)) for t, form in value.items()
+                }
             case "cases":
-                return self._cases(value, way)
+                self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
+                return {}
             case "schedule":
                 return self._schedule(value, way)
             case "state":
                 return self._state(value, way)
             case "count" | "seconds":
                 return value
-
-    def _cases(self, value: Any, way: Way) -> dict[Any, Flow[Any, Any]]:
-        if not is_mapping(value):
-            self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
-            return {}
-        return {self._object(t, way): self.flow(form, (*way, t)) for t, form in value.items()}
-
-    def _flows(self, value: Any, way: Way) -> list[Flow[Any, Any]]:
-        if not is_list(value):
-            self._wrong(way, f"a list of flows, got {quoted(value)}")
-            return [_NOTHING]
-        return [self.flow(form, (*way, index)) for index, form in enumerate(value)]
 
     def _object(self, name: Any, way: Way) -> Any:
         if not isinstance(name, str):
@@ -345,8 +341,7 @@ def _references(form: Any) -> Iterator[str]:
 
 
 def _meant(name: object, known: tuple[str, ...]) -> str:
-    nearest = difflib.get_close_matches(name, known, 2, 0.5) if isinstance(name, str) else []
-    return f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""
+    return did_you_mean(name, known, 2, 0.5) if isinstance(name, str) else ""
 
 
 def _same(value: Any) -> Any:

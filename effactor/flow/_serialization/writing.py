@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._quoting import quoted
 from effactor.flow._arguments import a_flow
-from effactor.flow._chains import as_read, chain_of, inside, place_of
+from effactor.flow._chains import as_read, inner_first, inside
 from effactor.flow._flow import Flow
 from effactor.flow._nodes import Agent, BadFlow, FlatMap
 from effactor.flow._serialization.documents import is_data, is_mapping
@@ -57,19 +57,9 @@ class _Writing:
 
     def document(self, flow: Flow[Any, Any]) -> dict[str, Any]:
         """Write the whole."""
-        work: list[tuple[Any, str, bool]] = [(flow, "flow", False)]
-        while work:
-            each, place, ready = work.pop()
-            if id(each) in self._done:
-                continue
-            chain = chain_of(each)
-            if ready:
-                self._done[id(each)] = self._chain(chain, place)
-                continue
-            work.append((each, place, True))
-            for index, node in enumerate(chain):
-                at = place_of(place, chain, index)
-                work += [(flow, f"{at}{where}", False) for where, flow in inside(node)]
+        for chain in inner_first(flow):
+            last, _ = chain[-1]
+            self._done[id(last)] = self._chain(chain)
         if self._problems:
             raise BadFlow(tuple(sorted(dict.fromkeys(self._problems), key=as_read)))
         whole: dict[str, Any] = {"format": FORMAT, "flow": self._done[id(flow)][0]}
@@ -77,11 +67,11 @@ class _Writing:
             whole["flows"] = self._parts
         return whole
 
-    def _chain(self, chain: list[Any], place: str) -> tuple[Form, int]:
+    def _chain(self, chain: list[tuple[Any, str]]) -> tuple[Form, int]:
         steps: list[Any] = []
         depth = 0
-        for index, node in enumerate(chain):
-            steps.append(self._step(node, place_of(place, chain, index)))
+        for node, place in chain:
+            steps.append(self._step(node, place))
             depth = max([depth, *(self._done[id(flow)][1] + 1 for _, flow in inside(node))])
         form: Form = steps[0] if len(steps) == 1 else steps
         if depth < DEEPEST:

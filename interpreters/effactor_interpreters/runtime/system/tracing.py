@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor import events
-from effactor._arguments import check_type
+from effactor._arguments import check_type, imported
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
@@ -44,12 +44,9 @@ class _Tracing:
     """Listens to the events of messages."""
 
     def __init__(self, provider: TracerProvider | None) -> None:
-        try:
-            from opentelemetry import context, propagate, trace
-        except ModuleNotFoundError as error:
-            raise ModuleNotFoundError(
-                "trace_messages needs OpenTelemetry: pip install 'effactor[otel]'", name=error.name
-            ) from None
+        imported("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
+        from opentelemetry import context, propagate, trace
+
         self._context, self._propagate, self._trace = context, propagate, trace
         self._tracer = trace.get_tracer("effactor", tracer_provider=provider)
         self._outside = context.create_key("effactor-outside")  # the context before the message
