@@ -8,11 +8,13 @@ from dataclasses import make_dataclass
 from typing import Any
 
 import pytest
-from lives import DAY, as_main, life, outsider, process, simulated, slow
+from lives import DAY, Book, Note, as_main, life, outsider, process, simulated, slow
 
 from effactor import (
+    ActorSystem,
     Do,
     Program,
+    free_ask,
     free_call,
     free_log,
     free_signal,
@@ -20,8 +22,10 @@ from effactor import (
     gather,
     program,
     pure,
+    virtual,
 )
 from effactor.errors import RunCancelled, RunStuck
+from effactor.interpreters import Durable
 from effactor.programs import Again
 
 
@@ -181,3 +185,16 @@ async def test_again_with_an_unknown_program_is_stuck_until_it_is_added() -> Non
         await life(pure(Again(rest())))
     async with process(main := as_main(pure(Again(rest()))), rest) as durable:
         assert await durable.run(main(), id="r") == "1"
+
+
+@simulated
+async def test_a_run_is_stuck_while_the_class_of_its_actor_is_not_among_the_actors() -> None:
+    @program
+    def write(book: Any) -> Do[int, Any]:
+        return (yield from free_ask(book, Note("a")))
+
+    async with ActorSystem() as system, Durable(system, "shop.db", [write]) as durable:
+        with pytest.raises(RunStuck, match=r"name its class in actors="):
+            await durable.run(write(virtual(Book, "b")), id="r")
+    async with process(write) as durable:
+        assert await durable.run(write(virtual(Book, "b")), id="r") == 1

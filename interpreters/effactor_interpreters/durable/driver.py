@@ -18,7 +18,7 @@ from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._durability import Again
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor_interpreters.durable.machine import Event, Machine
-from effactor_interpreters.durable.performer import LOG, PAUSE, error_of
+from effactor_interpreters.durable.performer import LOG, PAUSE, UnknownClassError, error_of
 from effactor_interpreters.runtime.system.operations import log_line
 
 if TYPE_CHECKING:
@@ -160,7 +160,10 @@ class Driver:
     async def _perform(self, key: str, operation: Any) -> str:
         if self._withdrawn:  # a finaliser must not overtake the step that it undoes
             await asyncio.wait(self._withdrawn)
-        return await self._performer.perform(key, operation)
+        try:
+            return await self._performer.perform(key, operation)
+        except UnknownClassError as error:
+            raise RunStuck(self._run, str(error)) from None
 
     def _done(self, key: str, request: Request, task: asyncio.Task[str]) -> None:
         self._withdrawn.pop(task, None)

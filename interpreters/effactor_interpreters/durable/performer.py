@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 from effactor._arguments import check_callable, check_type
 from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
+from effactor.actors._virtual import ROOT
 from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, UnhandledEffect
 from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
@@ -33,6 +34,10 @@ if TYPE_CHECKING:
 LOG: Final = logging.getLogger("effactor.durable")
 PAUSE: Final = 1.0
 """Seconds between attempts to use a store that has failed."""
+
+
+class UnknownClassError(Exception):
+    """The class of a virtual actor is missing in `actors`: a fault of the code, not an outcome."""
 
 
 @final
@@ -61,6 +66,8 @@ class Performer:
                 break
             error = error_of(outcome)
             cause = error.cause if isinstance(error, HandlerFailed) else None
+            if error is not None and self._lacks_class(operation):
+                raise UnknownClassError(error)
             if not isinstance(cause, StoreFailed):
                 return self._values.dumps_exit(
                     _told(key, error) if type(operation) is Tell else outcome
@@ -71,6 +78,11 @@ class Performer:
             pauses += 1
             await asyncio.sleep(PAUSE)
         raise asyncio.CancelledError
+
+    def _lacks_class(self, operation: Any) -> bool:
+        path = operation.ref.path if class_of(operation) in {Ask, Tell} else ""
+        kinds = system_of(self._system).activations.kinds
+        return path.startswith(ROOT) and path.split("/")[2] not in kinds
 
     def _program(self, key: str, operation: Any) -> Program[Any, Any]:
         kind = class_of(operation)
