@@ -17,6 +17,7 @@ from benchmarks import (
     asks,
     combinators,
     consistency,
+    durable,
     engine,
     ephemerals,
     memory,
@@ -52,6 +53,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         topics,
         streams,
         processes,
+        durable,
         starting,
     )
 }

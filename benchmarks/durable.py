@@ -1,0 +1,225 @@
+"""Durable programs and persistent actors on SQLite, and DBOS on SQLite; both with full sync.
+
+A step calls a function that does nothing, and the start and the end of a run are included. Steps
+wait for the disk, so their rates are by the clock, with the processor time beside them. Of the two
+forms of DBOS, `def` and `async def`, the quicker one counts. The files are in the current folder,
+because the folder for temporary files may be in memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import multiprocessing
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import partial
+from importlib import import_module
+from importlib.util import find_spec
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+from typing_extensions import override
+
+from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.memory import resident
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Timeout,
+    free_call,
+    free_signal,
+    handler,
+    program,
+)
+from effactor.interpreters import Durable
+
+TOPIC = "durable"
+
+MILLI: Final = 1e3
+WEEK: Final = 7 * 86_400
+WAITING: Final = 10_000
+OURS: Final = "effactor"
+
+
+def nothing(number: int) -> int:
+    return number
+
+
+@program
+def counting(steps: int) -> Do[int]:
+    for number in range(steps):
+        yield from free_call(nothing, number)
+    return steps
+
+
+@program
+def approval(steps: int) -> Do[Any, Timeout]:
+    yield from counting(steps)
+    return (yield from free_signal("approved").timeout(WEEK))
+
+
+@dataclass(frozen=True)
+class Charge(Message[int]):
+    cents: int
+
+
+class Card(Actor[Charge], persistent="card"):
+    spent = 0
+
+    @handler
+    def charge(self, message: Charge) -> int:
+        self.spent += message.cents
+        return self.spent
+
+    @override
+    def save_state(self) -> int:
+        return self.spent
+
+    @override
+    def load_state(self, state: int) -> None:
+        self.spent = state
+
+
+async def rows(effort: Effort) -> list[Row]:
+    with TemporaryDirectory(prefix=".bench-", dir=".") as name:
+        folder = Path(name).resolve()
+        return [
+            *await _steps(effort, folder),
+            await _replay(effort, folder / "replay.db"),
+            *_waiting(effort, folder / "waiting.db"),
+            *await _messages(effort, folder / "actors.db"),
+        ]
+
+
+async def _timed(
+    effort: Effort, operations: int, ways: dict[str, Callable[[], Awaitable[object]]]
+) -> tuple[Comparison, Comparison]:
+    """Measure as `compare` does; return the times by the clock, and the processor times."""
+    clock, processor = (Comparison({name: [] for name in ways}, {}) for _ in range(2))
+    for repetition in range(effort.repetitions + 1):
+        for name, way in ways.items():
+            gc.collect()
+            began, used = time.perf_counter(), time.process_time()
+            await way()
+            if repetition:
+                clock.samples[name].append((time.perf_counter() - began) / operations)
+                processor.samples[name].append((time.process_time() - used) / operations)
+    return clock, processor
+
+
+async def _steps(effort: Effort, folder: Path) -> list[Row]:
+    ids = map(str, count())
+    made: list[Row] = []
+    async with ActorSystem() as system, Durable(system, folder / "runs.db", [counting]) as durable:
+        with ExitStack() as exits:
+            forms: dict[str, Callable[[int], Awaitable[int]]] = {}
+            if find_spec("dbos") is None:
+                way_out = "`pip install --group bench` brings it"
+                print(f"dbos is not installed: its rows are left out; {way_out}", file=sys.stderr)
+            else:
+                launched = import_module("benchmarks.with_dbos").launched
+                forms = exits.enter_context(launched(folder / "dbos.db"))
+            sides = {OURS: lambda steps: durable.run(counting(steps), id=next(ids)), **forms}
+            for what, runs, steps, target in (
+                ("one run of 40 steps", 1, 40, 4),
+                ("100 concurrent runs of 3 steps", 100, 3, 40),
+            ):
+                ways = {name: partial(_at_once, run, runs, steps) for name, run in sides.items()}
+                clock, processor = await _timed(effort, runs * steps, ways)
+                used = {name: f"{s * MILLI:.2g} ms" for name, s in processor.medians().items()}
+                detail = f"{used[OURS]} of CPU a step"
+                made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "steps/s", detail))
+                if forms:
+                    best = min(forms, key=clock.seconds)
+                    rate, ratio = 1 / clock.seconds(best), clock.ratio(best, OURS)
+                    detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
+                    made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
+    return made
+
+
+async def _at_once(run: Callable[[int], Awaitable[int]], runs: int, steps: int) -> None:
+    if await asyncio.gather(*(run(steps) for _ in range(runs))) != [steps] * runs:
+        raise AssertionError("a run has a wrong result")
+
+
+async def _start_waiting(path: Path, runs: int, steps: int) -> None:
+    async with ActorSystem() as system, Durable(system, path, [approval]) as durable:
+        await asyncio.gather(*(durable.start(approval(steps), id=str(n)) for n in range(runs)))
+        await _until_all_wait(durable, runs)
+
+
+async def _until_all_wait(durable: Durable, runs: int) -> None:
+    """Wait until the runs are at their signal. They take turns in the order of their starts."""
+    while "approved" not in str((await durable.status(str(runs - 1))).waits):  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+
+
+async def _replay(effort: Effort, path: Path) -> Row:
+    runs, steps = effort.times(50), 200
+    await _start_waiting(path, runs, steps)
+    async with ActorSystem() as system:
+        check = Durable(system, path, [approval]).check
+        _, processor = await _timed(effort, runs * steps, {OURS: check})
+    detail = f"{runs} runs of {steps} steps, read from the file"
+    return Row(TOPIC, "replay", 1 / processor.seconds(OURS), "steps/s", detail, 25_000)
+
+
+def _waiting(effort: Effort, path: Path) -> list[Row]:
+    runs = effort.times(WAITING)
+    with ProcessPoolExecutor(
+        max_workers=1, mp_context=multiprocessing.get_context("spawn"), max_tasks_per_child=1
+    ) as processes:
+        processes.submit(_in_a_loop, _start_waiting, path, runs, 3).result()
+        seconds, used, size = processes.submit(_in_a_loop, _resume, path, runs).result()
+    what = f"{runs:,} runs that wait after 3 steps"
+    return [
+        Row(TOPIC, f"{what}: memory", size / 1e6, "MB", "all of the process", 200, at_least=False),
+        Row(TOPIC, f"{what}: resume", seconds, "s", f"{used:.2g} s of CPU", 5, at_least=False),
+    ]
+
+
+def _in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
+    return asyncio.run(function(*arguments))
+
+
+async def _resume(path: Path, runs: int) -> tuple[float, float, int]:
+    """Return the seconds until the last run has taken a signal, and the resident set then."""
+    began, used = time.perf_counter(), time.process_time()
+    async with ActorSystem() as system, Durable(system, path, [approval]) as durable:
+        await durable.signal(last := str(runs - 1), "approved")
+        await durable.run(approval(3), id=last)
+        return time.perf_counter() - began, time.process_time() - used, resident()
+
+
+async def _messages(effort: Effort, path: Path) -> list[Row]:
+    made: list[Row] = []
+    async with ActorSystem(store=path) as system:
+        for what, actors, each in (
+            ("ask a persistent actor", 1, effort.times(200)),
+            ("ask 100 persistent actors at the same time", 100, effort.times(20)),
+        ):
+            cards = [await system.spawn(Card, f"card-{actors}-{n}") for n in range(actors)]
+            clock, processor = await _timed(
+                effort, actors * each, {OURS: partial(_charge, cards, each)}
+            )
+            detail = f"{processor.seconds(OURS) * MILLI:.2g} ms of CPU an ask"
+            made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "asks/s", detail))
+    return made
+
+
+async def _charge(cards: list[ActorRef[Charge]], times: int) -> None:
+    async def charge(card: ActorRef[Charge]) -> None:
+        for _ in range(times):
+            await card.ask(Charge(1))
+
+    await asyncio.gather(*map(charge, cards))
