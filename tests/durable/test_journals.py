@@ -1,0 +1,47 @@
+"""Runs that a release has begun go on under this code, and end as they did under that release.
+
+If this fails, a change would break running workflows of users: undo it, or read the old format too.
+Never write the file of a published release again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sqlite3
+from contextlib import closing
+from importlib.metadata import version
+from pathlib import Path
+
+import pytest
+from released_runs import JOURNALS, durable_of, load, second_life
+
+from effactor import ActorSystem
+from effactor.errors import RunStuck
+
+
+def test_this_release_has_a_journal() -> None:
+    assert (JOURNALS / f"{version('effactor')}.sql").exists(), "run tests/support/write_journal.py"
+
+
+async def stuck_runs(path: Path) -> dict[str, RunStuck]:
+    async with ActorSystem("shop") as system:
+        return await durable_of(system, path).check()
+
+
+@pytest.mark.parametrize("journal", sorted(JOURNALS.glob("*.sql")), ids=lambda path: path.stem)
+def test_the_runs_of_a_release_go_on(
+    journal: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    load(journal.read_text(encoding="utf-8"), path := tmp_path / "shop.db")
+    with closing(sqlite3.connect(path)) as db:
+        stored = set(db.execute("SELECT run, key FROM events WHERE kind = 'step'"))
+    assert asyncio.run(stuck_runs(path)) == {}
+
+    expected = json.loads(journal.with_suffix(".json").read_text(encoding="utf-8"))
+    for seed in range(3):
+        ends = second_life(path, seed)
+        assert ends == expected
+        performed = {(run, key.split("/", 2)[2]) for run in ends for key in ends[run]["performed"]}
+        assert performed.isdisjoint(stored)
+    assert not caplog.messages  # such as that a stored reply was for another message
