@@ -1,0 +1,201 @@
+"""Durable programs in real processes, which are killed, paused, forked and out of space.
+
+With `EFFACTOR_SCHEDULES=10`, the first test has 60 SIGKILL, and 10 SIGTERM of either kind.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import signal
+import sqlite3
+import time
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any, TypeVar
+
+import owners as lives
+import pytest
+from effort import scaled
+from lives import outsider
+from owners import AT_ONCE, KILLED_ITSELF, Owners, order, until
+from workload import KNOCKS
+
+from effactor import Succeeded
+from effactor.interpreters import Durable
+from effactor_interpreters.storage.values import Values
+
+A = TypeVar("A")
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def owners(tmp_path: Path) -> Iterator[Owners]:
+    with closing(Owners(tmp_path)) as made:
+        yield made
+
+
+def rows(owners: Owners, sql: str) -> list[Any]:
+    """Only read: a writer would tidy up the file, which the next owner must do."""
+    with closing(sqlite3.connect(f"{owners.path.as_uri()}?mode=ro", uri=True, timeout=60)) as db:
+        return db.execute(sql).fetchall()
+
+
+def column(owners: Owners, sql: str) -> list[Any]:
+    return [row[0] for row in rows(owners, sql)]
+
+
+def from_outside(owners: Owners, call: Callable[[Durable], Awaitable[A]]) -> A:
+    async def main() -> A:
+        async with outsider(order, path=owners.path) as durable:
+            return await call(durable)
+
+    return asyncio.run(main())
+
+
+def state_of(owners: Owners, run: str) -> str:
+    return from_outside(owners, lambda durable: durable.status(run)).state
+
+
+def wait_for_steps(owners: Owners, pid: int, more: int) -> None:
+    """Wait until a process has stored more steps."""
+    sql = "SELECT count(*) FROM events WHERE kind = 'step'"
+    enough = column(owners, sql)[0] + more
+    until(lambda: column(owners, sql)[0] >= enough or owners.has_ended(pid))
+    assert not owners.has_ended(pid)
+
+
+def kill(owners: Owners, pid: int, how: signal.Signals = signal.SIGKILL) -> int | None:
+    os.kill(pid, how)
+    return owners.exit_code(pid)
+
+
+def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
+    ends = [(signal.SIGKILL, False)] * scaled(6)
+    ends += [(signal.SIGTERM, False), (signal.SIGTERM, True)] * scaled(1)
+    random.shuffle(ends)
+    assert owners.exit_code(owners.start(lives.finish_orders, ["first"])) == 0
+    unfinished: list[str] = []
+    stored: set[tuple[str, str, str]] = set()
+
+    def check_the_life(calls_before: int) -> set[tuple[str, str, str]]:
+        keys = (call.split("/", 2) for call in owners.lines("calls")[calls_before:])
+        assert {(run, key) for run, _, key in keys}.isdisjoint(step[:2] for step in stored)
+        now = set(rows(owners, "SELECT run, key, body FROM events WHERE kind = 'step'"))
+        assert stored < now
+        return now
+
+    for how, is_orderly in ends:
+        calls = len(owners.lines("calls"))
+        pid = owners.start(lives.take_orders, unfinished, is_orderly)
+        wait_for_steps(owners, pid, random.randint(1, 10 * AT_ONCE))
+        time.sleep(random.uniform(0, 0.02))  # not always right after a commit
+        # A run that ends is replaced one commit later.
+        sql = "SELECT id FROM runs WHERE state = 'running'"
+        until(lambda sql=sql: len(rows(owners, sql)) == AT_ONCE)
+        assert kill(owners, pid, how) == (0 if is_orderly else -how)
+        stored, unfinished = check_the_life(calls), column(owners, sql)
+        assert len(unfinished) > AT_ONCE / 2
+
+    calls = len(owners.lines("calls"))
+    assert owners.exit_code(owners.start(lives.finish_orders, unfinished)) == 0
+    check_the_life(calls)
+    assert max(Counter(owners.lines("calls")).values()) > 1, "no call was in flight at a kill"
+
+    loads, runs = Values().loads, column(owners, "SELECT id FROM runs")
+    ledgers = {name: loads(text) for name, text in rows(owners, "SELECT name, state FROM actors")}
+    results = dict(rows(owners, "SELECT run, body FROM events WHERE kind = 'end'"))
+    for run in runs:
+        notes, knocks = ledgers[f"ledger/{run}"]
+        assert loads(results[run]) == Succeeded(notes)
+        assert (notes[0], len(notes), notes[-1], knocks) == ("held", 9, "released", KNOCKS)
+    assert sorted(ledgers["ledger/all"][0]) == sorted(runs)
+    assert owners.lines("said") == []  # no finaliser has run
+    assert owners.lines("log") == []
+    assert column(owners, "PRAGMA integrity_check") == ["ok"]
+
+
+def wait_for_the_lock(owners: Owners, name: str) -> int:
+    """Start an owner, and wait until it has found the file locked."""
+    pid = owners.start(lives.own, name)
+    until(lambda: owners.lines("log") or f"{name} owns" in owners.lines("said"))
+    assert f"{name} owns" not in owners.lines("said")
+    assert "another process owns the runs" in owners.lines("log")[0]
+    return pid
+
+
+def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> None:
+    first = owners.start(lives.own, "first")
+    until(lambda: owners.lines("said") and column(owners, "SELECT 1 FROM runs WHERE waits != '[]'"))
+    os.kill(first, signal.SIGSTOP)
+    wait_for_the_lock(owners, "second")
+    from_outside(owners, lambda durable: durable.signal("first", "go"))
+    time.sleep(0.5)  # two more attempts of the second
+    assert (owners.lines("said"), state_of(owners, "first")) == (["first owns"], "running")
+    kill(owners, first)
+    until(lambda: state_of(owners, "first") == "succeeded")
+
+
+def test_a_forked_child_neither_frees_nor_keeps_the_lock(owners: Owners) -> None:
+    first = owners.start(lives.fork)
+    until(lambda: "the child lives" in owners.lines("said"))
+    second = wait_for_the_lock(owners, "second")
+    wait_for_steps(owners, first, 3)
+    kill(owners, first)
+    until(lambda: "second owns" in owners.lines("said"))
+    wait_for_steps(owners, second, 3)
+    (owners.folder / "end").touch()
+    until(lambda: "the child ends" in owners.lines("said"))
+    wait_for_steps(owners, second, 3)
+    from_outside(owners, lambda durable: durable.signal("after the fork", "go"))
+    until(lambda: state_of(owners, "after the fork") == "succeeded")
+    assert kill(owners, second, signal.SIGTERM) == 0
+    assert column(owners, "PRAGMA integrity_check") == ["ok"]
+
+
+@pytest.mark.parametrize("where", ["step", "body"])
+def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
+    owners: Owners, where: str
+) -> None:
+    stuck = "SELECT id FROM runs WHERE state = 'stuck'"
+    (poison := owners.folder / "poison").touch()
+    assert owners.exit_code(owners.start(lives.start_a_killer, where)) == KILLED_ITSELF
+    for _ in range(9):
+        assert owners.exit_code(owners.start(lives.own, "other")) == KILLED_ITSELF
+        assert column(owners, stuck) == []
+
+    for starts in 1, 2:  # it stays stuck, also if the cause is gone
+        pid = owners.start(lives.own, "other")
+        until(lambda starts=starts: len(owners.lines("log")) == starts)
+        wait_for_steps(owners, pid, 10)
+        assert column(owners, stuck) == ["killer"]
+        assert "its process has ended 10 times" in owners.lines("log")[-1]
+        poison.unlink(missing_ok=True)
+        if starts == 1:
+            assert kill(owners, pid, signal.SIGTERM) == 0
+
+    for run in "killer", "older waiting", "younger waiting":
+        from_outside(owners, lambda durable, run=run: durable.signal(run, "go"))
+        until(lambda run=run: state_of(owners, run) == "succeeded")
+    assert state_of(owners, "older ticking") == state_of(owners, "younger ticking") == "running"
+
+
+def test_a_full_disk_gives_one_error_and_loses_nothing(owners: Owners) -> None:
+    pid = owners.start(lives.fill_the_disk, 30)
+    until(lambda: "running" in owners.lines("said") or owners.has_ended(pid))
+    *performed, of_run, of_signal, of_start, _ = owners.lines("said")
+    assert 0 < len(performed) < 30
+    assert of_run == of_signal == of_start
+    assert str(owners.path) in of_run
+    assert "disk is full" in of_run
+    assert state_of(owners, "r") == "running"
+
+    (owners.folder / "space").touch()
+    assert owners.exit_code(pid) == 0
+    assert [line for line in owners.lines("said") if line.isdecimal()] == [*map(str, range(30))]
+    assert rows(owners, "SELECT id, state FROM runs") == [("r", "succeeded")]
+    assert owners.lines("log") == [f"ERROR the run 'r' tries again each second: {of_run}"]
