@@ -92,7 +92,7 @@ class Card(Actor[Charge], persistent="card"):
 
 async def rows(effort: Effort) -> list[Row]:
     with TemporaryDirectory(prefix=".bench-", dir=".") as name:
-        folder = Path(name).resolve()
+        folder = Path(name)
         return [
             *await _steps(effort, folder),
             await _replay(effort, folder / "replay.db"),

@@ -13,7 +13,7 @@ import sqlite3
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -131,7 +131,11 @@ def wait_for_the_lock(owners: Owners, name: str) -> int:
 def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> None:
     first = owners.start(lives.own, "first")
     until(lambda: owners.lines("said") and column(owners, "SELECT 1 FROM runs WHERE waits != '[]'"))
-    os.kill(first, signal.SIGSTOP)
+    with closing(sqlite3.connect(owners.path, timeout=60)) as db:
+        db.execute(
+            "BEGIN IMMEDIATE"
+        )  # so it is not paused in a transaction, which stops all writers
+        os.kill(first, signal.SIGSTOP)
     wait_for_the_lock(owners, "second")
     from_outside(owners, lambda durable: durable.signal("first", "go"))
     time.sleep(0.5)  # two more attempts of the second
@@ -191,7 +195,7 @@ def test_a_full_disk_gives_one_error_and_loses_nothing(owners: Owners) -> None:
     assert 0 < len(performed) < 30
     assert of_run == of_signal == of_start
     assert str(owners.path) in of_run
-    assert "disk is full" in of_run
+    assert "its disk may be full" in of_run
     assert state_of(owners, "r") == "running"
 
     (owners.folder / "space").touch()

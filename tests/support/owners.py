@@ -100,8 +100,8 @@ async def take_orders(unfinished: list[str], is_orderly: bool) -> None:
     """Keep 40 runs going."""
 
     async def one_after_another(durable: Durable) -> None:
-        with suppress(RunSuspended):
-            while not system.closing:
+        with suppress(RunSuspended, RuntimeError):  # the second: a start during the shutdown
+            while True:
                 name = unfinished.pop() if unfinished else uuid4().hex
                 await durable.run(order(name), id=name)
 
@@ -165,7 +165,9 @@ async def fill_the_disk(steps: int) -> None:
 
     _, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     async with owning() as (_, durable):
-        resource.setrlimit(resource.RLIMIT_FSIZE, (Path(f"{FILE}-wal").stat().st_size + 10**5, most))
+        resource.setrlimit(
+            resource.RLIMIT_FSIZE, (Path(f"{FILE}-wal").stat().st_size + 10**5, most)  # noqa: ASYNC240
+        )
         say(await outcome(durable.run(counting(steps), id="r")))
         say(await outcome(durable.signal("r", "go", "large" * 10**4)))
         say(await outcome(durable.start(waiting(), id="large" * 10**4)))

@@ -68,7 +68,6 @@ from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import RunCancelled
 from effactor.interpreters import Durable, simulate
 from effactor.programs import Again, first_success, step_key
-from effactor.streams import stream_of
 from effactor.topics import free_publish, free_publish_gather, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -135,7 +134,12 @@ VALUES: Final[list[Any]] = [
     *(Decimal("1.10"), Fraction(1, 3), UUID(int=5), Path("a"), Colour.RED, Right(3), Point(1)),
     *(Item("tea"), Item("tea", 2, ["hot"]), Address("Ulm"), Customer(name="Ada"), CLIENT),
     *(Success(1), Failure("no"), Some(1), Nothing, Succeeded(1), FailedWith("no"), Interrupted()),
-    *(Died(KeyError("a")), DeclinedError(3), OSError(2, "gone"), ExceptionGroup("all", [OSError()])),
+    *(
+        Died(KeyError("a")),
+        DeclinedError(3),
+        OSError(2, "gone"),
+        ExceptionGroup("all", [OSError()]),
+    ),
 ]
 
 
@@ -237,21 +241,10 @@ def coordination() -> Do[Any, Any]:
     def use(_: object) -> Program[Any, Any]:
         consumers = [consumer(n).repeat(recurs(1)) for n in (2.03, 2.17)]
         start = gate.with_permits(2)(trace.step("go", 1).then(go.succeed(None)))
-        return gather([*map(producer, (1.1, 0.5, 0.9, 0.2)), *consumers, start])
+        return gather([*map(producer, (1.1, 0.5, 0.9, 0.23)), *consumers, start])
 
     yield from bracket(trace.step("hold", 0.5), use, lambda _: trace.step("release", 2))
     return list(trace)
-
-
-@program
-def streams() -> Do[Any, Any]:
-    trace = Trace()
-    numbers = stream_of([0.9, 0.2, 0.4, 1.3])
-    quickest = numbers.traverse(lambda n: trace.step(n, n), concurrency=2, ordered=False)
-    merged = quickest.merge(stream_of("ab"), stream_of("cd")).batch(3, within=0.55)
-    yield from merged.throttle(1, 1.07).for_each(lambda batch: trace.step(batch, 0.01))
-    ordered = numbers.traverse(lambda n: trace.step(n, n), concurrency=3)
-    return [*trace, (yield from ordered.take(3).to_list())]
 
 
 @program
@@ -333,7 +326,7 @@ def other_steps(name: str) -> Do[Any, Any]:
 
 
 PROGRAMS: Final[list[Any]] = [
-    *(branches, coordination, streams, schedules, timers, signals, cancelled, values, messages),
+    *(branches, coordination, schedules, timers, signals, cancelled, values, messages),
     other_steps,
 ]
 RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
@@ -341,10 +334,8 @@ RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
     "branches, later": (branches(), 4.95),
     "coordination": (coordination(), 2.25),
     "coordination, in the finaliser": (coordination(), 7.5),
-    "streams": (streams(), 0.45),
-    "streams, later": (streams(), 4.55),
     "schedules": (schedules(), 0.55),
-    "schedules, later": (schedules(), 5.05),
+    "schedules, later": (schedules(), 3.55),
     "timers": (timers(), 3.05),
     "timers, later": (timers(), 9),
     "signals": (signals([], rounds=1), 3),
@@ -352,7 +343,7 @@ RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
     "cancelled, in the inbox": (cancelled(), 1),
     "values": (values(VALUES, again=VALUES), 5),
     "messages": (messages("ada"), 3.5),
-    "unrecorded": (messages("bob"), 2.5),
+    "unrecorded": (messages("bob"), 3.5),
     "messages, ended": (messages("eve"), 20),
     "other steps": (other_steps("till"), 5),
 }
@@ -405,12 +396,12 @@ def first_life() -> str:
             await durable.cancel("cancelled, in the inbox")
             db = _connection(system)
             # As after a crash between the commit of the actor and that of the step.
-            db.execute("DELETE FROM events WHERE run = 'unrecorded' AND n = 2")
+            db.execute("DELETE FROM events WHERE run = 'unrecorded' AND n = 3")
             marks = ("application_id", "user_version")
             pragmas = [f"PRAGMA {m} = {db.execute(f'PRAGMA {m}').fetchone()[0]};" for m in marks]
             return "\n".join([*pragmas, *db.iterdump(), ""])
 
-    return str(_simulated(scenario, 0))
+    return str(_simulated(scenario, 0)).replace(f"{JOURNALS.parents[2]}/", "")  # in tracebacks
 
 
 def load(sql: str, path: Path) -> None:

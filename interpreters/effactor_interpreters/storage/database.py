@@ -45,6 +45,7 @@ PRAGMA application_id = {_APPLICATION}; PRAGMA user_version = {_FORMAT};
 _ADVICE: Final = {
     sqlite3.SQLITE_BUSY: "another process has locked it for too long; end its transaction",
     sqlite3.SQLITE_FULL: "its disk is full; free some space, or prune ended runs",
+    sqlite3.SQLITE_IOERR: "it cannot be read or written; its disk may be full, or over a quota",
     sqlite3.SQLITE_NOTADB: "it is not a file of effactor; choose another path",
     sqlite3.SQLITE_CANTOPEN: "it cannot be opened; check that its folder exists and can be written",
 }
