@@ -166,7 +166,8 @@ async def fill_the_disk(steps: int) -> None:
     _, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     async with owning() as (_, durable):
         resource.setrlimit(
-            resource.RLIMIT_FSIZE, (Path(f"{FILE}-wal").stat().st_size + 10**5, most)  # noqa: ASYNC240
+            resource.RLIMIT_FSIZE,
+            (Path(f"{FILE}-wal").stat().st_size + 10**5, most),  # noqa: ASYNC240
         )
         say(await outcome(durable.run(counting(steps), id="r")))
         say(await outcome(durable.signal("r", "go", "large" * 10**4)))
