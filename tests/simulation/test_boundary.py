@@ -21,7 +21,7 @@ import threading
 import time
 import uuid
 from datetime import UTC, datetime, timedelta, timezone
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -347,6 +347,14 @@ BLOCKING: dict[str, Callable[[float | None], Any]] = {
     "Condition": lambda limit: wait_for_nothing(limit),
     "Lock": lambda limit: wait_for_a_lock(-1 if limit is None else limit),
 }
+
+
+def test_a_flush_in_a_notebook_takes_no_time() -> None:
+    def flush() -> tuple[bool, float]:  # waits as that of ipykernel does, also for each log line
+        return threading.Event().wait(10), time.monotonic()
+
+    in_kernel = FunctionType(flush.__code__, globals() | {"__name__": "ipykernel.iostream"})
+    assert in_a_handler(in_kernel) == (True, 0)
 
 
 def wait_for_nothing(limit: float | None) -> bool:

@@ -10,6 +10,7 @@ see `threads`.
 from __future__ import annotations
 
 import queue
+import sys
 import threading
 import time
 from typing import TYPE_CHECKING, Any, Final
@@ -122,6 +123,9 @@ def install(patches: Patches) -> None:
         world = current_world()
         if world is None or not self._is_owned():
             return real(self, timeout)
+        # Each flush in a notebook waits for the thread that sends the output, which needs no help.
+        if sys._getframe(2).f_globals.get("__name__") == "ipykernel.iostream":  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            return True
         if timeout is None or timeout > 0:
             world.threads.check_wait("a wait for an Event, Queue, Future or the like")
         of = getattr(self, "effactor_world", None)
