@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from contextlib import closing
+from inspect import unwrap
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -57,6 +58,7 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: join_another(d, order("jam")), ValueError, r"order\('tea'\), not to order\('j"),
     (lambda d: join_another(d, refund("tea")), ValueError, "not to refund.*use another id"),
     (lambda d: d.run(as_main(pure(1))(), id="7"), ValueError, r"programs \(order, refund\)"),
+    (lambda d: d.run(program(unwrap(order))(1), id="7"), ValueError, "cell has run again"),
     (lambda d: d.run(order(1).timeout(1), id="7"), TypeError, "move what surrounds the call"),
     (lambda d: d.run(order, id="7"), TypeError, "call it"),
     (lambda d: d.run(order(object()), id="7"), Unencodable, "convert the object"),

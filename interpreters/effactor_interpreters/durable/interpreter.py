@@ -263,7 +263,7 @@ class Durable:
                 exits.callback(database.disown)
                 return
             if not attempt:
-                LOG.warning("another process owns the runs of %s; waiting for it", database.path)
+                LOG.warning("another Durable owns the runs of %s; waiting for it", database.path)
             await asyncio.sleep(_POLL)
         reason = "another Durable owns its runs; end it, or do not enter this one to send signals"
         raise StoreFailed(database.path, reason)

@@ -59,8 +59,10 @@ class Programs:
         name, args, kwargs = program.function.function.__name__, program.args, program.kwargs
         body, signature = self._known.get(name, (None, None))
         if body is not program.function or signature is None:
+            way_out = "if its cell has run again, make a new Durable with the new function"
             raise ValueError(
-                f"{where}: {name} is not among the programs ({', '.join(self._known)}); add it"
+                f"{where}: {name} is not among the programs ({', '.join(self._known)}); "
+                + ("add it" if body is None else way_out)
             )
         digest, given = self.values.digest, signature.bind(*args, **kwargs).arguments
         defaults = {key: signature.parameters[key].default for key in given}
