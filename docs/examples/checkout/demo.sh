@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs, draws and simulates the checkout. `make demo` runs this script.
+# Runs, draws, simulates and resumes the checkout. `make demo` runs this script.
 set -eu
 cd "$(dirname "$0")"
 
@@ -41,3 +41,9 @@ fi
 
 say "Simulate the correct version, with a slow bank, timeouts and a blocked card."
 show effactor simulate shop:never_oversold --schedules 2000 --seed 0
+
+say "Run the same checkout durably. Kill it after 250 orders, and start it again."
+python demo_durable.py
+
+say "Crash a payment before and after each transaction. The sweep finds a double charge."
+show python double_charge.py

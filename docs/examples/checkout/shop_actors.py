@@ -58,6 +58,11 @@ class Record(Message[None]):
 
 
 @dataclass(frozen=True)
+class Total(Message[int]):  # the reply is in cents
+    pass
+
+
+@dataclass(frozen=True)
 class Sold:
     order: str
     customer: str
@@ -99,7 +104,7 @@ class Inventory(Actor[Look | Take | Reserve | Release]):
             self.stock[reserved.sku] += reserved.quantity
 
 
-class Payment(Actor[Charge | Cancel]):
+class Payment(Actor[Charge | Cancel | Total]):
     """Sends charges to a slow bank."""
 
     blocked = frozenset({"4000000000000002"})
@@ -120,14 +125,22 @@ class Payment(Actor[Charge | Cancel]):
     def cancel(self, message: Cancel) -> None:
         self.charged.pop(message.order, None)
 
+    @handler
+    def total(self, message: Total) -> int:
+        return sum(self.charged.values())
 
-class Ledger(Actor[Record]):
+
+class Ledger(Actor[Record | Total]):
     def __init__(self) -> None:
         self.sales: dict[str, int] = {}
 
     @handler
     def record(self, message: Record) -> None:
         self.sales[message.order] = message.cents
+
+    @handler
+    def total(self, message: Total) -> int:
+        return sum(self.sales.values())
 
 
 class Audit(Actor[Sold]):
