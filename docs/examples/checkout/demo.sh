@@ -40,7 +40,7 @@ if [ "$status" -ne 1 ]; then
 fi
 
 say "Simulate the correct version, with a slow bank, timeouts and a blocked card."
-show effactor simulate shop:never_oversold --schedules 2000 --seed 0
+show effactor simulate shop:never_oversold --schedules 500 --seed 0
 
 say "Run the same checkout durably. Kill it after 250 orders, and start it again."
 python demo_durable.py

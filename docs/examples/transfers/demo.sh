@@ -8,6 +8,6 @@ if [ -t 1 ]; then
   bold=$(printf '\033[1m') plain=$(printf '\033[0m')
 fi
 
-printf '\n%s# Search 100,000 transfers of a day for fraud. Some are late, repeated or malformed.%s\n' "$bold" "$plain"
-printf '$ python bank.py 100000\n'
-python bank.py 100000
+printf '\n%s# Search 20,000 transfers of a day for fraud. Some are late, repeated or malformed.%s\n' "$bold" "$plain"
+printf '$ python bank.py 20000\n'
+python bank.py 20000
