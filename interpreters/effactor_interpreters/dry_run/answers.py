@@ -25,7 +25,7 @@ from effactor.programs._effects import Effect
 from effactor.programs._environment import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._structure import is_program
-from effactor_interpreters.fibers.signals import Abandoned
+from effactor_interpreters.fibers.signals import Abandoned, Mark, OperationFailed
 from effactor_interpreters.fibers.synchronous import EPOCH
 
 if TYPE_CHECKING:
@@ -66,11 +66,7 @@ def actor_name(factory: Any) -> str:
     return cls.__name__ if isinstance(cls, type) and cls is not Any else "Actor"
 
 
-class _NoZero:
-    """The type of `NO_ZERO`."""
-
-
-NO_ZERO: Final = _NoZero()
+NO_ZERO: Final[Any] = Mark("NO_ZERO")
 """Returned by `zero` for a type without a zero value."""
 
 _FIXED: Final[dict[Any, Any]] = {
@@ -175,18 +171,6 @@ def _made(cls: type[Any]) -> Any:
 NO_STUB: Final[Any] = object()
 
 
-class Refused(Exception):
-    """Raised for a stub that is `fail(error)`.
-
-    Attributes:
-        error: The failure.
-    """
-
-    def __init__(self, error: Any) -> None:
-        super().__init__(error)
-        self.error = error
-
-
 class Answers:
     """The stubs that the user gave.
 
@@ -272,7 +256,7 @@ def resolve(stub: Any, *args: Any, **kwargs: Any) -> Any:
     if isinstance(answer, BaseException):
         raise answer
     if class_of(answer) is Fail:
-        raise Refused(answer.error)
+        raise OperationFailed(answer.error)
     if inspect.iscoroutine(answer):
         answer.close()
         raise Abandoned(_asynchronous(getattr(stub, "__qualname__", None) or quoted(stub)))

@@ -46,7 +46,6 @@ from effactor.topics._topic import Subscription
 from effactor_interpreters.dry_run.answers import (
     NO_STUB,
     NO_ZERO,
-    Refused,
     actor_name,
     call_answer,
     effect_answer,
@@ -114,7 +113,7 @@ class Operations:
 
     def _answering(self) -> dict[type[Any], Callable[[Any], Any]]:
         return {
-            ops.Ask: self.ask,
+            ops.Ask: lambda o: self._ask(o, o.ref.path),
             ops.AskEphemeral: self.ask_ephemeral,
             ops.Tell: lambda o: self._plain("tell", o.ref.path, o.message, o),
             Publish: lambda o: self._plain("publish", o.topic.name, o.message, o),
@@ -129,7 +128,7 @@ class Operations:
             ops.Lookup: self.lookup,
             ops.Self: self.own_ref,
             ops.Now: self.now,
-            ops.Random: self.random,
+            ops.Random: lambda o: self._drawn("random", o, 0.5),
             ops.Uuid: self.uuid,
             ops.Call: self.call,
             AskStream: self.ask_stream,
@@ -151,7 +150,8 @@ class Operations:
 
     def ask_stream(self, operation: AskStream[Any, Any]) -> Any:
         """Reply in place of the actor, with all items at once."""
-        answer = self.ask(ops.Ask(operation.ref, operation.message, operation.time_limit))
+        ref = operation.ref
+        answer = self._ask(ops.Ask(ref, operation.message, operation.time_limit), ref.path)
         items: list[Any] = answer if isinstance(answer, list) else [answer]  # pyright: ignore[reportUnknownVariableType]
         return Replies[Any, Any](operation.ref, operation.message, _Items(items))
 
@@ -166,10 +166,6 @@ class Operations:
         if stub is NO_STUB and isinstance(origin, Subscription):
             stub = self._answers.find(operation, origin.topics)  # pyright: ignore[reportUnknownMemberType]
         return _Source(self._settled(path, lambda: () if stub is NO_STUB else resolve(stub)))
-
-    def ask(self, operation: ops.Ask[Any, Any]) -> Any:
-        """Reply in place of the actor."""
-        return self._ask(operation, operation.ref.path)
 
     def ask_ephemeral(self, operation: ops.AskEphemeral[Any, Any]) -> Any:
         """Reply instead of an actor that exists for this one message."""
@@ -186,7 +182,7 @@ class Operations:
         cls = class_of(message)
         try:
             answer = self._reply(operation)
-        except Refused as refused:
+        except OperationFailed as refused:
             error = refused.error
         except Exception as raised:  # whatever the handler would raise
             error = raised.error if type(raised) is Failed else raised
@@ -218,7 +214,7 @@ class Operations:
             return value_of(resolve(stub, given))
         name, describe = shown(operation.actor), getattr(operation.actor, "describe", None)
         output = Any if describe is None else describe().output_type  # a function has no card
-        return self._zero(operation.describe(), output, name, name)
+        return self._zero(operation.describe(), output, name)
 
     def call(self, operation: ops.Call[Any]) -> Any:
         """Return a result in place of the function, without calling it."""
@@ -226,10 +222,8 @@ class Operations:
         self._recorder.begin("call", path, operation)
         stub = self._answers.find(operation, function)
         if stub is NO_STUB:
-            name = shown(function)
-            return self._replied(
-                path, self._zero(operation.describe(), call_answer(function), name, name)
-            )
+            answer = self._zero(operation.describe(), call_answer(function), shown(function))
+            return self._replied(path, answer)
         return self._settled(path, lambda: resolve(stub, *operation.args, **operation.kwargs))
 
     def perform(self, effect: Effect[Any]) -> Any:
@@ -241,7 +235,7 @@ class Operations:
             return self._missing(effect)
         if stub is NO_STUB:
             name = type(effect).__name__
-            answer = self._zero(f"perform {shown(effect)}", effect_answer(effect), name, name)
+            answer = self._zero(f"perform {shown(effect)}", effect_answer(effect), name)
             return self._replied(path, answer)
         return self._settled(path, lambda: resolve(stub, effect), fails=(), runs=True)
 
@@ -254,7 +248,7 @@ class Operations:
         )
         return self._recorder.abandon(MissingAnswer(f"service({name})", advice))
 
-    def _zero(self, operation: str, annotation: Any, name: str, key: str) -> Any:
+    def _zero(self, operation: str, annotation: Any, name: str, key: str = "") -> Any:
         answer = zero(annotation)
         if answer is not NO_ZERO:
             return answer
@@ -262,7 +256,7 @@ class Operations:
             why = f"{name} does not declare the type of its result"
         else:
             why = f"the result type {named(annotation)} of {name} has no zero value"
-        advice = f"{why}; write dry_run(..., answers={{{key}: ...}})"
+        advice = f"{why}; write dry_run(..., answers={{{key or name}: ...}})"
         return self._recorder.abandon(MissingAnswer(operation, advice))
 
     def _replied(self, path: str, answer: Any) -> Any:
@@ -291,7 +285,7 @@ class Operations:
             if runs and is_program(answer):
                 return answer.map(partial(self._replied, path))
             return self._replied(path, value_of(answer))
-        except Refused as refused:
+        except OperationFailed as refused:
             error = refused.error
             is_failure = fails is not None
         except Exception as raised:  # whatever a stub may raise
@@ -334,10 +328,7 @@ class Operations:
 
     def spawn(self, operation: ops.Spawn[Any]) -> Any:
         """Return the ref that the actor would have; the actor is not even made."""
-        name = operation.name
-        if name is None:
-            name = self._numbered(operation.actor)
-        ref: ActorRef[Any] = ActorRef.at(f"/{name}")
+        ref: ActorRef[Any] = ActorRef.at(f"/{operation.name or self._numbered(operation.actor)}")
         return self._plain("spawn", ref.path, operation.actor, operation, ref)
 
     def _numbered(self, factory: Any) -> str:
@@ -361,10 +352,6 @@ class Operations:
         return self._drawn(
             "now", operation, EPOCH + timedelta(microseconds=self._recorder.nanoseconds // 1000)
         )
-
-    def random(self, operation: ops.Random[Any]) -> Any:
-        """Return 0.5."""
-        return self._drawn("random", operation, 0.5)
 
     def uuid(self, operation: ops.Uuid[Any]) -> Any:
         """Return a UUID with the next number."""

@@ -3,7 +3,7 @@
 It is a stack machine. What is left to do is a linked list of frames `(kind, payload, next)`.
 Operations are looked up by exact type in the interpreter's table. The function found there returns
 the result at once, or returns `SUSPENDED` and resumes the fiber later. The fiber knows no event
-loop and no clock: its `Owner` has them. So it runs alike live, in the simulator and in a dry run.
+loop and no clock: its owner has them. So it runs alike live, in the simulator and in a dry run.
 
 Invariants:
 
@@ -78,7 +78,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.fibers.frames import Frame
-    from effactor_interpreters.runtime.world import Timer
 
 
 class Pending(Protocol):
@@ -98,35 +97,6 @@ class Pending(Protocol):
 
     def describe(self) -> str:
         """Say what it is, such as `/b (Ping)`."""
-        ...
-
-
-class Owner(Protocol):
-    """On whose behalf a fiber runs."""
-
-    @property
-    def description(self) -> str:
-        """Name the interpreter, for errors."""
-        ...
-
-    def wake(self, fiber: Fiber) -> None:
-        """Let the fiber's `turn` be called soon."""
-        ...
-
-    def run_fiber(self, fiber: Fiber) -> None:
-        """Call the fiber's `turn`."""
-        ...
-
-    def out_of_fuel(self, fiber: Fiber) -> bool:
-        """Say whether the fiber should let others run, and if so schedule its turn."""
-        ...
-
-    def clock(self) -> float:
-        """Return the seconds of the clock that `call_later` goes by."""
-        ...
-
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Timer:
-        """Call *callback* after *seconds*; *what* names the timer in reports."""
         ...
 
 
@@ -163,7 +133,12 @@ class Fiber:
     )
 
     def __init__(self, table: dict[type[Any], Callable[[Any, Fiber], Any]], owner: Any) -> None:
-        """Make a fiber, without a start. *owner* is an `Owner`; the table may need more of it."""
+        """Make a fiber, without a start.
+
+        *owner* is on whose behalf it runs: a `VirtualOwner`, or an actor or a run of the runtime.
+        Each has `description`, `wake`, `run_fiber`, `out_of_fuel`, `clock` and `call_later`, as
+        `VirtualOwner` describes them. The table may need more of it.
+        """
         self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = table
         self.owner: Any = owner
         self.outcome: Exit[Any, Any] | None = None  # how it ended; None while it runs

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, final
 
-from typing_extensions import override
-
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._fork import Fiber as Handle
@@ -14,8 +12,8 @@ from effactor.programs._names import name_of
 from effactor.programs._resources import Finalize
 from effactor.streams._concurrent import AwaitFork, StartFork
 from effactor_interpreters.fibers.frames import leaves
-from effactor_interpreters.fibers.scopes import AmongHandlers, EndForks, Member, Scope
-from effactor_interpreters.fibers.signals import DEFECT, FAILURE, SUSPENDED, lost, together
+from effactor_interpreters.fibers.scopes import AmongHandlers, EndForks, Scope
+from effactor_interpreters.fibers.signals import SUSPENDED, lost, together
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -25,7 +23,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
 
 
-class Forked(Member):
+_BAD_ENDS: Final = (FailedWith, Died)
+
+
+class Forked:
     """A fork, as its scope and those who wait for it see it."""
 
     __slots__ = ("_seen", "_waiting", "fiber", "name", "scope")
@@ -59,7 +60,7 @@ class Forked(Member):
         self._seen -= 1
         unseen = self.unseen()
         if unseen and self.scope.is_over:
-            [(_, error)] = unseen
+            error = unseen.defect if isinstance(unseen, Died) else unseen.error
             lost(self.fiber, "a fork failed, and the program that joined it was interrupted", error)
         elif unseen:
             self.scope.members[self] = None
@@ -68,35 +69,17 @@ class Forked(Member):
         """Do not call *callback* any more."""
         self._waiting.pop(callback, None)
 
-    # ------------------------------------------------------------ member of a scope
+    def unseen(self) -> FailedWith[Any] | Died | None:
+        """Return its failure or defect, unless that was reported."""
+        outcome = self.fiber.outcome
+        return outcome if not self._seen and isinstance(outcome, _BAD_ENDS) else None
 
-    @override
-    def interrupt(self) -> None:
-        self.fiber.interrupt()
-
-    @override
     def when_ended(self, callback: Callable[[], None]) -> bool:
+        """Call *callback* when it has ended; False if it has already."""
         if self.fiber.outcome is not None:
             return False
         self._waiting[callback] = None
         return True
-
-    @override
-    def unseen(self) -> list[tuple[int, Any]]:
-        return [] if self._seen else _ended_badly(self.fiber.outcome)
-
-    @override
-    def fibers(self) -> Sequence[Fiber]:
-        return (self.fiber,)
-
-
-def _ended_badly(outcome: Exit[Any, Any] | None) -> list[tuple[int, Any]]:
-    """List the failure or defect of an exit: one entry, or none."""
-    if isinstance(outcome, FailedWith):
-        return [(FAILURE, outcome.error)]
-    if isinstance(outcome, Died):
-        return [(DEFECT, outcome.defect)]
-    return []
 
 
 class ForkWait:
@@ -182,7 +165,7 @@ def _answer_its_exit(fiber: Fiber, forked: Forked) -> None:
 
 def _interrupt(node: InterruptFiber[Any], fiber: Fiber) -> Any:
     wait = ForkWait(fiber, node.fiber, _answer_its_exit)
-    wait.forked.interrupt()
+    wait.forked.fiber.interrupt()
     return wait.begin()
 
 
@@ -208,7 +191,7 @@ class ForksEnding:
             if member.when_ended(self):
                 self.left += 1
         for member in members:
-            member.interrupt()
+            member.fiber.interrupt()
         self()
         return SUSPENDED
 
@@ -219,11 +202,11 @@ class ForksEnding:
             return
         members, self.scope.members = self.scope.members, {}
         self.scope.is_over = True
-        unseen = [found for member in members for found in member.unseen()]
-        for kind, error in unseen:
-            if kind == FAILURE:
-                lost(self.fiber, "a fork failed, and no program joined it", error)
-        defects = [error for kind, error in unseen if kind == DEFECT]
+        unseen = [member.unseen() for member in members]
+        for outcome in unseen:
+            if isinstance(outcome, FailedWith):
+                lost(self.fiber, "a fork failed, and no program joined it", outcome.error)
+        defects = [outcome.defect for outcome in unseen if isinstance(outcome, Died)]
         if defects:
             what = "several forks raised exceptions, and no program joined them"
             self.fiber.resume_as(Died(together(what, defects)))
@@ -236,16 +219,11 @@ class ForksEnding:
 
     def branches(self) -> Sequence[Fiber]:
         """List the forks that run."""
-        fibers = (fiber for member in self.scope.members for fiber in member.fibers())
-        return [fiber for fiber in fibers if fiber.outcome is None]
+        return [member.fiber for member in self.scope.members if member.fiber.outcome is None]
 
     def describe(self) -> str:
         """Say what is waited for, by the names of the first few forks."""
-        forks = [
-            member
-            for member in self.scope.members
-            if isinstance(member, Forked) and member.fiber.outcome is None
-        ]
+        forks = [member for member in self.scope.members if member.fiber.outcome is None]
         if len(forks) == 1:
             return f"the end of {_described(forks[0])}"
         names = [fork.name for fork in forks[:_SHOWN]]

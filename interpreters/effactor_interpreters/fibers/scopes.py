@@ -17,31 +17,8 @@ from effactor.programs._program import Composite, Program, Pure
 from effactor.programs._resources import Ensure
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
     from effactor_interpreters.fibers.fiber import Fiber
-
-
-class Member:
-    """Something that ends with a scope. Unless a subclass says otherwise, nothing runs in it."""
-
-    __slots__ = ()
-
-    def interrupt(self) -> None:
-        """End it as soon as may be."""
-
-    def when_ended(self, callback: Callable[[], None]) -> bool:
-        """Call *callback* when it has ended; False if it has already."""
-        del callback
-        return False
-
-    def unseen(self) -> list[tuple[int, Any]]:
-        """List the failures and defects that were not reported."""
-        raise NotImplementedError
-
-    def fibers(self) -> Sequence[Fiber]:
-        """List the fibers that run it."""
-        return ()
+    from effactor_interpreters.fibers.forks import Forked
 
 
 class Scope:
@@ -52,7 +29,7 @@ class Scope:
     def __init__(self, outer: Scope | None = None, outer_spawn_scope: Scope | None = None) -> None:
         self.outer: Scope | None = outer  # that a `scoped` program has around it
         self.outer_spawn_scope: Scope | None = outer_spawn_scope  # the next `scoped` further out
-        self.members: dict[Member, None] = {}  # forks that run, or whose result was not read yet
+        self.members: dict[Forked, None] = {}  # forks that run, or whose result was not read yet
         self.finalizers: list[Program[Any, Any, Any]] = []  # in order of registration
         self.is_over: bool = False  # whether its forks have ended, and their results are not needed
 
@@ -81,7 +58,7 @@ class Scope:
     def cut_off(self) -> list[Fiber]:
         """Forget what runs and what is open, and return the fibers that end with it."""
         members, self.members, self.finalizers = self.members, {}, []
-        return [fiber for member in members for fiber in member.fibers()]
+        return [member.fiber for member in members]
 
 
 @final

@@ -123,7 +123,7 @@ class VirtualOwner:
         fiber.turn()
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
-        """Let others run, if there are any."""
+        """Say whether the fiber should let others run, and if so schedule its turn."""
         if self._ready:
             self._ready.append(fiber)
             return True
@@ -134,7 +134,7 @@ class VirtualOwner:
         return self.nanoseconds / SECOND
 
     def call_later(self, seconds: float, callback: Callable[[], None], _what: str) -> VirtualTimer:
-        """Set a timer."""
+        """Call *callback* after *seconds* of `clock`; *_what* names the timer in reports."""
         self._set += 1
         whole = int(seconds)
         when = self.nanoseconds + whole * SECOND + round((seconds - whole) * SECOND)
@@ -157,7 +157,8 @@ def without_fibers(
 def answer_of(outcome: Exit[A, Any]) -> A:
     """Return a program's result, or raise its failure or defect.
 
-    A failure that is no exception, and a CancelledError, are raised as `Failed`.
+    A failure that is no exception, and a CancelledError, are raised as `Failed`. So a
+    CancelledError from here means that the program was interrupted.
     """
     if isinstance(outcome, Succeeded):
         return outcome.value
@@ -165,7 +166,7 @@ def answer_of(outcome: Exit[A, Any]) -> A:
         raise as_exception(outcome.error)
     if isinstance(outcome, Died):
         raise _heard(outcome.defect)
-    raise RuntimeError("the program was interrupted")
+    raise CancelledError
 
 
 def as_exception(failure: object) -> BaseException:

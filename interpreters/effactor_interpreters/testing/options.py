@@ -81,7 +81,6 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(
             f"--effactor-{name.replace('_', '-')}",
             type=_READ[name],
-            default=None,
             metavar=_METAVARS.get(name, "N"),
             help=_HELP[name],
         )
@@ -90,19 +89,14 @@ def add_options(parser: pytest.Parser) -> None:
     group.addoption(
         "--explore",
         action="store_true",
-        default=False,
         help="run each async test under many schedules, like tests with @pytest.mark.explore",
     )
     group.addoption(
-        "--effactor-replay",
-        default=None,
-        metavar="TOKEN",
-        help="replay the selected test with this token",
+        "--effactor-replay", metavar="TOKEN", help="replay the selected test with this token"
     )
     group.addoption(
         "--effactor-forget-fixed",
         action="store_true",
-        default=False,
         help="delete the saved tokens of tests that pass now",
     )
 

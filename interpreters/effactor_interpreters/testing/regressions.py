@@ -10,7 +10,7 @@ import os
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -131,13 +131,3 @@ def _write(file: Path, text: str) -> None:
     except BaseException:
         Path(name).unlink(missing_ok=True)
         raise
-
-
-def as_data(entries: Iterable[Entry]) -> list[list[str]]:
-    """Put entries into what a report can carry from one process to another."""
-    return [[entry.token, entry.test, entry.comment] for entry in entries]
-
-
-def from_data(data: Iterable[Any]) -> list[Entry]:
-    """Take entries out of a report."""
-    return [Entry(*fields) for fields in data]

@@ -49,7 +49,6 @@ from effactor_interpreters.testing.session_summary import Finding, Progress
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor_interpreters.testing.scenarios import TestScenario
 
 _SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
 """Properties that one test of the suite is to fulfil, and not each."""
@@ -69,87 +68,203 @@ def run_test(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
             run as if there were no simulator.
     """
     __tracebackhide__ = True  # a deadlock has no lines of the user's
-    settings, jobs_asked = settings_of(item, asked=asked)
-    scenario = scenario_of(item)
-    token = item.config.getoption("effactor_replay")
-    if token is not None:
-        _replay(item, scenario, str(token), settings, finding)
-        return
-    test, has_passed = name_of(item), False
-    with _quiet(item), nullcontext() if asked else _without_remains(item):
-        for entry in _kept(item, test, finding):
-            failure = _again(scenario, entry, settings, finding, f"{item.path.name}::{test}")
-            if failure is not None:
+    _Test(item, finding, asked=asked).run()
+
+
+class _Test:
+    """One test in the simulator: its settings, and what is found out about it."""
+
+    def __init__(self, item: pytest.Function, finding: Finding, *, asked: bool) -> None:
+        self._item = item
+        self._finding = finding
+        self._asked = asked
+        self._settings, self._jobs_asked = settings_of(item, asked=asked)
+        self._steps: int = self._settings.get("max_steps", MAX_STEPS)
+        self._scenario = scenario_of(item)
+
+    def run(self) -> None:
+        __tracebackhide__ = True
+        item, finding, asked = self._item, self._finding, self._asked
+        token = item.config.getoption("effactor_replay")
+        if token is not None:
+            self._replay(str(token))
+            return
+        has_passed = False
+        with _quiet(item), nullcontext() if asked else _without_remains(item):
+            for entry in self._kept():
+                failure = self._again(entry)
+                if failure is not None:
+                    break
+            else:
+                failure = self._explore()
+            if not asked and failure is not None and isinstance(failure.error, NonDeterminism):
+                has_passed = True
+                finding.reason = "the test is not deterministic"
+                finding.detail = failure.error.likely
+                if failure.error.__cause__ is None:  # random schedules need no equal runs
+                    self._settings |= {"strategy": "random", "audit": 0}
+                    failure = self._explore()
+            if not asked and failure is not None:
+                if isinstance(failure.error, NonDeterminism):  # of two equal schedules, one failed
+                    failure = replace(failure, error=failure.error.__cause__ or failure.error)
+                has_passed = (has_passed or failure.schedule > 1) and not failure.refused
+                if why := self._no_finding(failure, has_passed=has_passed):
+                    finding.counted, (finding.reason, finding.detail) = "not explored", why
+                    failure = None
+        if failure is not None:
+            finding.counted = "explored"
+            if _is_finding(failure.error) and not item.get_closest_marker("xfail"):
+                finding.failed.append(Entry(failure.token, name_of(item), _said(failure.error)))
+            self._fail(failure)
+        elif finding.counted == "not explored" and not has_passed:
+            set_up_live(item)
+            item.runtest()
+
+    def _no_finding(self, failure: Failure, *, has_passed: bool) -> tuple[str, str] | None:
+        """Say why a failure may be one of the simulator alone.
+
+        Returns:
+            The reason and its detail; None if the failure is to be reported.
+        """
+        error: BaseException | None = failure.error
+        said = _said(failure.error)
+        while error is not None:
+            if isinstance(error, EscapedEffect):
+                return "a call cannot be simulated", f"{error.call} at {error.site}"
+            error = error.__cause__ or error.__context__
+        if not _is_finding(failure.error):
+            return "the test skips itself, or expects to fail", said
+        if failure.refused:
+            return "nothing in the simulation listens at an address", said
+        steps = self._steps
+        reason = "the test fails when it runs again" if has_passed else "the default order fails"
+        if isinstance(failure.error, Livelock):  # it is one only if other runs are much shorter
+            steps, reason = max(1, steps // 10), "the test has too many steps"
+        default = replace(decode(failure.token, None), script=Script(), failed=False)
+        for more in range(_CONTROLS):
+            token = replace(default, seed=self._settings.get("seed", 0) + more).encode()
+            control = partial(replay, self._scenario, token, mode="guided", max_steps=steps)
+            if (run := control()).ok and control().ok:
+                return None
+            if more and not (has_passed or run.recorded.drew):
                 break
-        else:
-            failure = _explore(item, scenario, settings, finding, jobs_asked=jobs_asked)
-        if not asked and failure is not None and isinstance(failure.error, NonDeterminism):
-            has_passed = True
-            finding.reason, finding.detail = "the test is not deterministic", failure.error.likely
-            if failure.error.__cause__ is None:  # random schedules need no equal runs
-                settings |= {"strategy": "random", "audit": 0}
-                failure = _explore(item, scenario, settings, finding, jobs_asked=jobs_asked)
-        if not asked and failure is not None:
-            if isinstance(failure.error, NonDeterminism):  # of two equal schedules, one failed
-                failure = replace(failure, error=failure.error.__cause__ or failure.error)
-            has_passed = (has_passed or failure.schedule > 1) and not getattr(
-                failure, "refused", ()
+        return reason, said
+
+    def _kept(self) -> list[Entry]:
+        try:
+            return kept(self._item.path, name_of(self._item))
+        except OSError as error:
+            self._finding.notes.append(
+                f"{self._item.path.name}: the saved tokens cannot be read and were not replayed: "
+                f"{error}; restore or delete the file"
             )
-            if why := _no_finding(scenario, failure, settings, has_passed=has_passed):
-                finding.counted, (finding.reason, finding.detail) = "not explored", why
-                failure = None
-    if failure is not None:
-        finding.counted = "explored"
-        if _is_finding(failure.error) and not item.get_closest_marker("xfail"):
-            finding.failed.append(Entry(failure.token, test, _said(failure.error)))
-        _fail(item, scenario, failure, settings, finding)
-    elif finding.counted == "not explored" and not has_passed:
-        set_up_live(item)
-        item.runtest()
+            return []
 
+    def _explore(self) -> Failure | None:
+        item, finding, settings = self._item, self._finding, self._settings
+        if settings.get("jobs", 1) != 1 and not self._jobs_asked:
+            why = self._alone()
+            if why:
+                finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
+                settings = {**settings, "jobs": 1}
+        progress = _progress(item, settings)
+        try:
+            verdict = explore(self._scenario, progress=progress, **settings)
+        except (TypeError, ValueError) as error:
+            # About the arguments: what the test itself raises is in the verdict.
+            raise pytest.fail.Exception(f"pytest.mark.explore: {error}", pytrace=False) from None
+        finally:
+            if progress is not None:
+                progress.end()
+        finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
+        finding.notes += [
+            f"{item.nodeid}: {name!r} is undecided in {count:,} of {verdict.runs:,} schedules"
+            for name, count in verdict.unknown.items()
+        ]
+        never = [kind for kind, count in verdict.injected.items() if not count]
+        if verdict.ok and never:
+            finding.notes.append(
+                f"{item.nodeid}: these faults never happened in {verdict.runs:,} schedules, so "
+                f"they are not tested: {', '.join(never)}"
+            )
+        failure = verdict.failure
+        if failure is not None:
+            missed = failure.error
+            if not isinstance(missed, Violation) or missed.kind not in _SUITE_WIDE:
+                return failure
+        finding.hits, finding.out_of_reach = dict(verdict.hits), dict(verdict.out_of_reach)
+        return None
 
-def _no_finding(
-    scenario: TestScenario, failure: Failure, settings: dict[str, Any], *, has_passed: bool
-) -> tuple[str, str] | None:
-    """Say why a failure may be one of the simulator alone.
+    def _alone(self) -> str:
+        """Say why several processes cannot explore this test; empty if they can."""
+        strategy = self._settings.get("strategy", "portfolio")
+        if not hasattr(strategy_of("explore", strategy, 0), "independent"):
+            return f"the strategy {strategy!r} derives each schedule from the previous one"
+        try:
+            pickle.dumps(self._scenario)
+        except Exception as error:  # pickle raises errors of many classes
+            return f"{type(error).__name__}: {error}"
+        return ""
 
-    Returns:
-        The reason and its detail; None if the failure is to be reported.
-    """
-    error: BaseException | None = failure.error
-    said = _said(failure.error)
-    while error is not None:
-        if isinstance(error, EscapedEffect):
-            return "a call cannot be simulated", f"{error.call} at {error.site}"
-        error = error.__cause__ or error.__context__
-    if not _is_finding(failure.error):
-        return "the test skips itself, or expects to fail", said
-    if failure.refused:
-        return "nothing in the simulation listens at an address", said
-    steps = settings.get("max_steps", MAX_STEPS)
-    reason = "the test fails when it runs again" if has_passed else "the default order fails"
-    if isinstance(failure.error, Livelock):  # it is one only if other runs are much shorter
-        steps, reason = max(1, steps // 10), "the test has too many steps"
-    default = replace(decode(failure.token, None), script=Script(), failed=False)
-    for more in range(_CONTROLS):
-        token = replace(default, seed=settings.get("seed", 0) + more).encode()
-        control = partial(replay, scenario, token, mode="guided", max_steps=steps)
-        if (run := control()).ok and control().ok:
+    def _replay(self, token: str) -> None:
+        try:
+            run = replay(self._scenario, token, max_steps=self._steps)
+        except BadToken as error:
+            raise pytest.fail.Exception(f"--effactor-replay: {error}", pytrace=False) from None
+        if run.error is not None:
+            self._raise(replace(failure_of(run, self._scenario), token=token), run.error)
+        self._finding.notes.append(f"{self._item.nodeid}: no failure in the schedule of {token}")
+
+    def _again(self, entry: Entry) -> Failure | None:
+        """Run a kept token; return its failure, or note what is to be said of it."""
+        finding = self._finding
+        where = f"{self._item.path.name}::{name_of(self._item)}: the saved token {entry.shown}"
+        try:
+            recording = decode(entry.token, scenario_name(self._scenario))
+            run = replay(self._scenario, entry.token, mode="guided", max_steps=self._steps)
+        except BadToken as error:
+            finding.notes.append(f"{where} cannot be replayed: {error.reason}")
+            finding.fixed.append(entry)
             return None
-        if more and not (has_passed or run.recorded.drew):
-            break
-    return reason, said
+        if outdated := _outdated(recording, self._settings):
+            finding.notes.append(f"{where} {outdated}")
+            finding.fixed.append(entry)
+            return None
+        if run.error is not None and not isinstance(run.error, NonDeterminism):
+            return failure_of(run, self._scenario)
+        finding.fixed.append(entry)
+        if lost := run.misaligned:
+            count = len(recording.script.deviations) + len(recording.script.faults)
+            finding.notes.append(
+                f"{where} DOES NOT MATCH THE CHANGED CODE: {lost} of its {count} deviations and "
+                "faults could not be replayed. The rest passes, but the failure may still exist"
+            )
+        else:
+            finding.notes.append(f"{where} no longer causes a failure")
+        return None
 
+    def _fail(self, failure: Failure) -> None:
+        """Run the failing schedule once more, this time with its output, and raise its error."""
+        __tracebackhide__ = True
+        error = failure.error
+        if _is_finding(error):
+            again = replay(self._scenario, failure.token, max_steps=self._steps)
+            if same_finding(again.error, error):
+                assert again.error is not None
+                error = again.error
+            else:
+                ended = "passed" if again.error is None else f"raised {again.error!r}"
+                self._finding.notes.append(
+                    f"{self._item.nodeid}: the failing schedule {ended} when it was replayed, so "
+                    "the test is not deterministic; it may share state between schedules"
+                )
+        self._raise(failure, error)
 
-def _kept(item: pytest.Function, test: str, finding: Finding) -> list[Entry]:
-    try:
-        return kept(item.path, test)
-    except OSError as error:
-        finding.notes.append(
-            f"{item.path.name}: the saved tokens cannot be read and were not replayed: {error}; "
-            "restore or delete the file"
-        )
-        return []
+    def _raise(self, failure: Failure, error: BaseException) -> None:
+        __tracebackhide__ = True
+        if _is_finding(error):
+            self._finding.story = _story(self._item, failure)
+        raise error.with_traceback(_of_users(error.__traceback__))
 
 
 def _said(error: BaseException) -> str:
@@ -161,60 +276,6 @@ def _said(error: BaseException) -> str:
 def name_of(item: pytest.Item) -> str:
     """Name a test within its file."""
     return item.nodeid.partition("::")[2] or item.name
-
-
-def _explore(
-    item: pytest.Function,
-    scenario: TestScenario,
-    settings: dict[str, Any],
-    finding: Finding,
-    *,
-    jobs_asked: bool,
-) -> Failure | None:
-    if settings.get("jobs", 1) != 1 and not jobs_asked:
-        why = _alone(scenario, settings)
-        if why:
-            finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
-            settings = {**settings, "jobs": 1}
-    progress = _progress(item, settings)
-    try:
-        verdict = explore(scenario, progress=progress, **settings)
-    except (TypeError, ValueError) as error:
-        # About the arguments: what the test itself raises is in the verdict.
-        raise pytest.fail.Exception(f"pytest.mark.explore: {error}", pytrace=False) from None
-    finally:
-        if progress is not None:
-            progress.end()
-    finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
-    finding.notes += [
-        f"{item.nodeid}: {name!r} is undecided in {count:,} of {verdict.runs:,} schedules"
-        for name, count in verdict.unknown.items()
-    ]
-    never = [kind for kind, count in verdict.injected.items() if not count]
-    if verdict.ok and never:
-        finding.notes.append(
-            f"{item.nodeid}: these faults never happened in {verdict.runs:,} schedules, so they "
-            f"are not tested: {', '.join(never)}"
-        )
-    failure = verdict.failure
-    if failure is not None:
-        missed = failure.error
-        if not isinstance(missed, Violation) or missed.kind not in _SUITE_WIDE:
-            return failure
-    finding.hits, finding.out_of_reach = dict(verdict.hits), dict(verdict.out_of_reach)
-    return None
-
-
-def _alone(scenario: TestScenario, settings: dict[str, Any]) -> str:
-    """Say why several processes cannot explore this test; empty if they can."""
-    strategy = settings.get("strategy", "portfolio")
-    if not hasattr(strategy_of("explore", strategy, 0), "independent"):
-        return f"the strategy {strategy!r} derives each schedule from the previous one"
-    try:
-        pickle.dumps(scenario)
-    except Exception as error:  # pickle raises errors of many classes
-        return f"{type(error).__name__}: {error}"
-    return ""
 
 
 def _progress(item: pytest.Function, settings: dict[str, Any]) -> Progress | None:
@@ -232,53 +293,6 @@ def _progress(item: pytest.Function, settings: dict[str, Any]) -> Progress | Non
 
     live = bool(getattr(reporter, "isatty", False))
     return Progress(write, item.name, settings["schedules"], live=live)
-
-
-def _replay(
-    item: pytest.Function,
-    scenario: TestScenario,
-    token: str,
-    settings: dict[str, Any],
-    finding: Finding,
-) -> None:
-    try:
-        run = replay(scenario, token, max_steps=settings.get("max_steps", MAX_STEPS))
-    except BadToken as error:
-        raise pytest.fail.Exception(f"--effactor-replay: {error}", pytrace=False) from None
-    if run.error is not None:
-        _raise(item, replace(failure_of(run, scenario), token=token), run.error, finding)
-    finding.notes.append(f"{item.nodeid}: no failure in the schedule of {token}")
-
-
-def _again(
-    scenario: TestScenario, entry: Entry, settings: dict[str, Any], finding: Finding, test: str
-) -> Failure | None:
-    """Run a kept token; return its failure, or note what is to be said of it."""
-    where = f"{test}: the saved token {entry.shown}"
-    try:
-        recording = decode(entry.token, scenario_name(scenario))
-        steps = settings.get("max_steps", MAX_STEPS)
-        run = replay(scenario, entry.token, mode="guided", max_steps=steps)
-    except BadToken as error:
-        finding.notes.append(f"{where} cannot be replayed: {error.reason}")
-        finding.fixed.append(entry)
-        return None
-    if outdated := _outdated(recording, settings):
-        finding.notes.append(f"{where} {outdated}")
-        finding.fixed.append(entry)
-        return None
-    if run.error is not None and not isinstance(run.error, NonDeterminism):
-        return failure_of(run, scenario)
-    finding.fixed.append(entry)
-    if lost := run.misaligned:
-        count = len(recording.script.deviations) + len(recording.script.faults)
-        finding.notes.append(
-            f"{where} DOES NOT MATCH THE CHANGED CODE: {lost} of its {count} deviations and faults "
-            "could not be replayed. The rest passes, but the failure may still exist"
-        )
-    else:
-        finding.notes.append(f"{where} no longer causes a failure")
-    return None
 
 
 def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
@@ -304,37 +318,6 @@ def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
 def _is_finding(error: BaseException) -> bool:
     """Tell a failure from `pytest.skip` and `pytest.xfail`."""
     return not isinstance(error, pytest.skip.Exception | pytest.xfail.Exception)
-
-
-def _fail(
-    item: pytest.Function,
-    scenario: TestScenario,
-    failure: Failure,
-    settings: dict[str, Any],
-    finding: Finding,
-) -> None:
-    """Run the failing schedule once more, this time with its output, and raise its error."""
-    __tracebackhide__ = True
-    error = failure.error
-    if _is_finding(error):
-        again = replay(scenario, failure.token, max_steps=settings.get("max_steps", MAX_STEPS))
-        if same_finding(again.error, error):
-            assert again.error is not None
-            error = again.error
-        else:
-            ended = "passed" if again.error is None else f"raised {again.error!r}"
-            finding.notes.append(
-                f"{item.nodeid}: the failing schedule {ended} when it was replayed, so the test is "
-                "not deterministic; it may share state between schedules"
-            )
-    _raise(item, failure, error, finding)
-
-
-def _raise(item: pytest.Function, failure: Failure, error: BaseException, finding: Finding) -> None:
-    __tracebackhide__ = True
-    if _is_finding(error):
-        finding.story = _story(item, failure)
-    raise error.with_traceback(_of_users(error.__traceback__))
 
 
 def _story(item: pytest.Function, failure: Failure) -> str:

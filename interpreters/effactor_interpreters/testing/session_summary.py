@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections import Counter
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor_interpreters.testing.regressions import Entry, as_data, from_data
+from effactor_interpreters.testing.regressions import Entry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
@@ -49,12 +49,14 @@ class Finding:
 
     def as_data(self) -> dict[str, Any]:
         """Put it into what a report can carry from one process to another."""
-        return vars(self) | {"failed": as_data(self.failed), "fixed": as_data(self.fixed)}
+        return asdict(self)
 
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
     """Take a finding out of a report."""
-    entries: dict[str, Any] = {name: from_data(data[name]) for name in ("failed", "fixed")}
+    entries: dict[str, Any] = {
+        key: [Entry(**each) for each in data[key]] for key in ("failed", "fixed")
+    }
     return Finding(**{**data, **entries})
 
 
@@ -120,6 +122,7 @@ _EVERY: Final = {True: 0.5, False: 10.0}
 """Seconds between two lines, by whether it is a terminal, where a line replaces the last."""
 
 
+@dataclass
 class Progress:
     """Says how far an exploration has come; a callable for `explore(progress=)`.
 
@@ -128,39 +131,32 @@ class Progress:
         clock: Tells the seconds.
     """
 
-    def __init__(
-        self,
-        write: Callable[[str], object],
-        test: str,
-        schedules: int,
-        *,
-        live: bool,
-        clock: Callable[[], float] = perf_counter,
-    ) -> None:
-        self._write = write
-        self._test = test
-        self._schedules = schedules
-        self._live = live
-        self._clock = clock
-        self._began = clock()
+    write: Callable[[str], object]
+    test: str
+    schedules: int
+    live: bool
+    clock: Callable[[], float] = perf_counter
+
+    def __post_init__(self) -> None:
+        self._began = self.clock()
         self._next = self._began + PATIENCE
         self._width = 0
 
     def __call__(self, runs: int, _steps: int) -> None:
         """Write a line if it is time to."""
-        now = self._clock()
+        now = self.clock()
         if now < self._next:
             return
-        self._next = now + _EVERY[self._live]
+        self._next = now + _EVERY[self.live]
         speed = runs / (now - self._began)
-        line = f"{self._test}: {runs:,} of {self._schedules:,} schedules, {speed:,.0f}/s"
-        if self._live:
-            self._write("\r" + line.ljust(self._width))
+        line = f"{self.test}: {runs:,} of {self.schedules:,} schedules, {speed:,.0f}/s"
+        if self.live:
+            self.write("\r" + line.ljust(self._width))
         else:
-            self._write(("" if self._width else "\n") + line + "\n")
+            self.write(("" if self._width else "\n") + line + "\n")
         self._width = len(line)
 
     def end(self) -> None:
         """Wipe the line away."""
-        if self._live and self._width:
-            self._write("\r" + " " * self._width + "\r")
+        if self.live and self._width:
+            self.write("\r" + " " * self._width + "\r")

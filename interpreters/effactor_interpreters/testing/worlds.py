@@ -80,25 +80,19 @@ class Numbers:
         return self._draw(limit)
 
 
-class _Uniform:
-    """Draws each choice."""
-
-    def __init__(self, numbers: Numbers) -> None:
-        self._numbers = numbers
-
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
-        return self._numbers.below(len(options))
+def _uniform(numbers: Numbers) -> Chooser:
+    """Draw each choice."""
+    return lambda _position, options: numbers.below(len(options))
 
 
-class _Rarely:
-    """Takes the default in seven choices of eight."""
+def _rarely(numbers: Numbers) -> Chooser:
+    """Take the default in seven choices of eight."""
 
-    def __init__(self, numbers: Numbers) -> None:
-        self._numbers = numbers
-
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+    def choose(_position: int, options: Sequence[Event]) -> int:
         width = len(options)
-        return max(0, self._numbers.below(_RARE * width) - (_RARE - 1) * width)
+        return max(0, numbers.below(_RARE * width) - (_RARE - 1) * width)
+
+    return choose
 
 
 class _Drawn(Priorities):
@@ -111,24 +105,10 @@ class _Drawn(Priorities):
         self._random = lambda: float(numbers.below(_PRIORITIES))
 
 
-class _Faults:
-    """Draws seldom a fault, where one is offered, and else leaves the choice to another."""
-
-    def __init__(self, inner: Chooser, numbers: Numbers) -> None:
-        self._inner = inner
-        self._numbers = numbers
-
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
-        regular = sum(not event.is_fault for event in options)  # the faults come last
-        if regular < len(options) and self._numbers.below(_SELDOM) == _SELDOM - 1:
-            return regular + self._numbers.below(len(options) - regular)
-        return self._inner(position, options[:regular]) if regular > 1 else 0
-
-
 _KINDS: Final[dict[str, Callable[[Numbers], Chooser]]] = {
-    "deviations": _Rarely,
+    "deviations": _rarely,
     "pos": _Drawn,
-    "random": _Uniform,
+    "random": _uniform,
 }
 STRATEGIES: Final = ("portfolio", *_KINDS)
 """What `worlds(strategy=)` can be."""
@@ -142,7 +122,16 @@ def chooser_of(strategy: str, numbers: Numbers) -> Chooser:
     """
     if strategy == "portfolio":
         strategy = tuple(_KINDS)[numbers.below(len(_KINDS))]
-    return _Faults(_KINDS[strategy](numbers), numbers)
+    inner = _KINDS[strategy](numbers)
+
+    def choose(position: int, options: Sequence[Event]) -> int:
+        """Seldom draw a fault, where one is offered, and else leave the choice to the strategy."""
+        regular = sum(not event.is_fault for event in options)  # the faults come last
+        if regular < len(options) and numbers.below(_SELDOM) == _SELDOM - 1:
+            return regular + numbers.below(len(options) - regular)
+        return inner(position, options[:regular]) if regular > 1 else 0
+
+    return choose
 
 
 SCHEDULES: Final = 10
@@ -229,11 +218,11 @@ class World:
         scenario = as_scenario("world.run", scenario)
         with _outside_the_deadline():
             run = self._next(scenario)
-        final = _is_final()
+        final = control.currently_in_test_context() and control.current_build_context().is_final
         if run.error is None:
             self._ran.append(run.token)
             if final:
-                _tell(f"{scenario_name(scenario)}: no failure in the schedule of {run.token}")
+                note(f"\n{scenario_name(scenario)}: no failure in the schedule of {run.token}\n")
             return run.value
         error = run.error
         if isinstance(error, StopTest | HypothesisException):
@@ -243,7 +232,7 @@ class World:
             error = run.error or error
         self._ran.append(run.token)
         if final:
-            _tell(self._story(scenario, run))
+            note(f"\n{self._story(scenario, run)}\n")
         raise error
 
     def run_all(self, programs: Iterable[Program[A, Any]]) -> list[A]:
@@ -338,29 +327,6 @@ def _outside_the_deadline() -> Generator[None]:
         times[_RUNS] = times.get(_RUNS, 0.0) + perf_counter() - began - drawn
 
 
-def _is_final() -> bool:
-    return control.currently_in_test_context() and control.current_build_context().is_final
-
-
-def _tell(text: str) -> None:
-    note(f"\n{text}\n")
-
-
-@st.composite
-def _drawn(
-    draw: st.DrawFn,
-    strategy: str,
-    schedules: int,
-    max_steps: int,
-    conditions: Conditions,
-) -> World:
-    with guarded():
-        # What has to be looked through for the patches is looked through now: Hypothesis has a
-        # deadline for the test, in which the first example must not be slower than the others.
-        source = draw(st.randoms(use_true_random=False))
-    return World.drawn(source, strategy, schedules, max_steps, conditions)
-
-
 def worlds(
     *,
     schedules: int = SCHEDULES,
@@ -417,4 +383,13 @@ def worlds(
         order=order,
         max_delay=max_delay,
     )
-    return _drawn(strategy, schedules, max_steps, conditions)
+
+    @st.composite
+    def drawn(draw: st.DrawFn) -> World:
+        with guarded():
+            # What has to be looked through for the patches is looked through now: Hypothesis has a
+            # deadline for the test, in which the first example must not be slower than the others.
+            source = draw(st.randoms(use_true_random=False))
+        return World.drawn(source, strategy, schedules, max_steps, conditions)
+
+    return drawn()

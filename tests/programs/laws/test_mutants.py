@@ -224,7 +224,7 @@ MUTANTS = [
         "a scope does not interrupt its forks",
         "concurrency: a scope interrupts its forks at its end and waits for them",
         ENGINE + "forks",
-        "for member in members:\n            member.interrupt()",
+        "for member in members:\n            member.fiber.interrupt()",
         "",
     ),
     Mutant(

@@ -29,7 +29,6 @@ Rejected:
 
 from __future__ import annotations
 
-from asyncio import CancelledError
 from collections import deque
 from contextvars import copy_context
 from functools import partial
@@ -43,7 +42,6 @@ from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
 from effactor.programs._durability import current_key
-from effactor.programs._exits import Interrupted
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Deadline, Fiber
@@ -554,8 +552,6 @@ class Cell(TaskProtocol, FiberOwner):
             outcome = timed_program(self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for(ProgramWait(fiber))
-        if type(outcome) is Interrupted:
-            raise CancelledError
         return answer_of(outcome)
 
     # ------------------------------------------------------------ fibers it owns

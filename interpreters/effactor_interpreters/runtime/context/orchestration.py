@@ -5,7 +5,6 @@ Each method creates a program from the usual nodes, such as `Gather`, and runs i
 
 from __future__ import annotations
 
-from asyncio import CancelledError
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,7 +12,7 @@ from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import ActorStopped, BranchesFailed
-from effactor.programs._exits import FailedWith, Interrupted
+from effactor.programs._exits import FailedWith
 from effactor.programs._lifecycle import Lookup
 from effactor.programs._operation import check_options, check_spawn
 from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
@@ -263,8 +262,6 @@ async def _ask_child(cell: Cell, ask: Program[Any, Any]) -> Any:
     outcome = answer.outcome
     if outcome is None:
         outcome = await wait_for(ProgramWait(answer))
-    if isinstance(outcome, Interrupted):
-        raise CancelledError
     return answer_of(outcome)
 
 
@@ -299,6 +296,4 @@ async def run_as(cell: Cell, program: Program[Any, Any]) -> Any:
         outcome = await end_of(fiber)
     finally:
         take_back()
-    if isinstance(outcome, Interrupted):
-        raise CancelledError
     return answer_of(outcome)

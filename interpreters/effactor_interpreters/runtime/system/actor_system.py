@@ -10,7 +10,6 @@ from typing_extensions import Unpack, override
 from effactor._arguments import count
 from effactor.actors._spawn_options import props
 from effactor.programs._durability import Again, in_rounds
-from effactor.programs._exits import Interrupted
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A, In, M, Out, R
@@ -427,8 +426,6 @@ class ActorSystem:
             outcome = run.begin()
             if outcome is None:
                 outcome = await run.end()
-            if type(outcome) is Interrupted:
-                raise asyncio.CancelledError
             result = answer_of(outcome)
         # Only a run that goes on pays for the rounds.
         return await self.run_free(in_rounds(result.program)) if type(result) is Again else result

@@ -325,7 +325,7 @@ def _on_stack(fiber: Fiber) -> tuple[tuple[Handle, ...], list[Fiber]]:
             elif isinstance(release, QueueDone):
                 held.append(release.queue)
     members = [member for scope in scopes if scope is not None for member in scope.members]
-    return tuple(held), [fork for member in members for fork in member.fibers()]
+    return tuple(held), [member.fiber for member in members]
 
 
 def _ends(fiber: Fiber) -> Iterator[Fiber]:
