@@ -122,7 +122,7 @@ HANDLERS: dict[type[Any], Any] = {Quote: quote}
 
 @program
 def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
-    """Return the notes that the ledger *name* must have, each once; the ledger "all" gets *name*."""
+    """Return the notes that the ledger *name* must have, each once; "all" gets *name*."""
     ledger, gate, jobs = virtual(Ledger, name), Semaphore(2), Queue[str]()
     written: list[str] = []
     tickets = iter(range(3))

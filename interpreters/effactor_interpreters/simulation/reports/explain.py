@@ -279,7 +279,7 @@ def _never(failure: Failure) -> str:
 
 def _how(failure: Failure) -> str:
     if failure.strategy == SWEEP:
-        return f"found by run {failure.schedule:,} of the crash sweep of {failure.scenario}"
+        return f"found by run {failure.schedule:,} of the crash sweep"
     if not failure.schedule:
         said = _counted(failure)
         return f"replayed from its token: {said or 'it fails in the default order'}"

@@ -1,0 +1,331 @@
+"""`crash_sweep` passes what is correct, finds the planted faults, and explains them."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import subprocess
+import sys
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+from uuid import uuid4
+
+import pytest
+from effort import scaled
+from typing_extensions import override
+from workload import HANDLERS, KNOCKS, Ledger, Note, Read, everything
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Succeeded,
+    Timeout,
+    free_ask,
+    free_call,
+    free_signal,
+    free_sleep,
+    free_tell,
+    handler,
+    program,
+    virtual,
+)
+from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
+from effactor.interpreters import Failure, Verdict, crash_sweep
+from effactor.programs import Again, FailedWith, step_key
+from effactor.programs._sending import Tell
+from effactor.schedules import recurs
+from effactor_interpreters.durable.performer import Performer
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+LEDGER = virtual(Ledger, "ada")
+
+
+class Provider:
+    """The outside world, which survives a crash."""
+
+    def __init__(self) -> None:
+        self.charges: list[str] = []
+
+    def charge(self, customer: str) -> None:
+        self.charges.append(customer)
+
+    async def charge_once(self, _customer: str) -> None:
+        if step_key() not in self.charges:
+            self.charges.append(step_key())
+        await asyncio.sleep(1)
+
+
+@program
+def checkout(provider: Provider) -> Do[None, Any]:
+    yield from free_ask(LEDGER, Note("ordered"))
+    yield from free_call(provider.charge, "ada")
+
+
+@program
+def careful(provider: Provider) -> Do[None, Any]:
+    yield from free_call(provider.charge_once, "ada")
+
+
+@program
+def impatient(provider: Provider) -> Do[None, Any]:
+    yield from free_call(provider.charge_once, "ada").timeout(5).retry(recurs(1)).timeout(60)
+
+
+@program
+def notes() -> Do[None, Any]:
+    yield from free_ask(LEDGER, Note("asked"))
+    yield from free_tell(LEDGER, Note("told"))
+    yield from free_sleep(1)
+
+
+def charged_once(body: Callable[[Provider], Any], **more: Any) -> Verdict:
+    provider = Provider()
+    return crash_sweep(
+        body(provider),
+        check=lambda: len(provider.charges) <= 1,
+        actors=[Ledger],
+        shared={"provider": provider},
+        setup=provider.charges.clear,
+        **more,
+    )
+
+
+def failure_of(verdict: Verdict) -> Failure:
+    assert not verdict
+    assert verdict.failure is not None
+    return verdict.failure
+
+
+# ------------------------------------------------------------ the design's test (1)
+
+
+@pytest.mark.parametrize("seed", range(scaled(1)))
+def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
+    async def check(outcome: Succeeded[list[str]], system: ActorSystem) -> None:
+        written, knocks = await system.ask(virtual(Ledger, "b"), Read())
+        assert sorted(written) == sorted(outcome.value)
+        assert knocks == KNOCKS
+        assert await system.ask(virtual(Ledger, "all"), Read()) == (["b"], 0)
+
+    verdict = crash_sweep(everything("b"), check, actors=[Ledger], handlers=HANDLERS, seed=seed)
+    assert verdict.ok, str(verdict)
+    assert verdict.exhausted
+    assert verdict.runs > 80
+    assert str(verdict) == f"crash sweep with {verdict.runs} runs (seed {seed}): no failure"
+
+
+@pytest.mark.parametrize("fault", [None, "no stable ids", "a plain tell"])
+def test_it_finds_a_fault_of_the_performer(
+    fault: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def faulty(self: Performer, key: str, step: Any) -> Any:
+        if fault == "a plain tell" and type(step) is Tell:
+            return step
+        return real(self, uuid4().hex if fault == "no stable ids" else key, step)
+
+    async def check(system: ActorSystem) -> None:
+        assert (await system.ask(LEDGER, Read()))[0] == ["asked", "told"]
+
+    real = vars(Performer)["_program"]
+    monkeypatch.setattr(Performer, "_program", faulty)
+    verdict = crash_sweep(notes(), check=check, actors=[Ledger])
+    assert verdict.ok is (fault is None)
+    if fault == "no stable ids":
+        assert "died after it stored the state of the actor ledger/ada," in str(verdict)
+    elif fault == "a plain tell":
+        assert "died after it stored the result of the step `tell " in str(verdict)
+
+
+def test_it_finds_a_program_that_draws_random_numbers_itself() -> None:
+    @program
+    def gamble() -> Do[None, Any]:
+        yield from free_ask(LEDGER, Note(str(random.random())))
+
+    failure = failure_of(crash_sweep(gamble(), actors=[Ledger]))
+    assert isinstance(failure.error, RunStuck)
+    assert "the process died after" in failure.explain()
+
+
+def test_it_explains_a_call_that_is_not_idempotent_and_its_token_replays_it() -> None:
+    failure = failure_of(charged_once(checkout, seed=3))
+    step = "the step `call Provider.charge('ada')`"
+    assert failure.deviations == (
+        f"the process died before it stored the result of {step}, and was down for 0 s",
+        f"{step} ran twice, the second time with the same step_key()",
+    )
+    lines = failure.explain(200).splitlines()
+    assert lines[0].startswith("AssertionError: check returned False; the run ended with Succ")
+    assert lines[-1] == f'  replay:  crash_sweep(..., token="{failure.token}")'
+    assert [each.kind for each in failure.trace] == ["io", "io", "crash", "io"]
+    again = charged_once(checkout, token=failure.token)
+    assert (again.runs, again.seed, failure_of(again).deviations) == (1, 3, failure.deviations)
+    with pytest.raises(BadToken, match="ends before this crash"):
+        charged_once(careful, token="crash-99-down-0-seed-0")  # noqa: S106
+
+
+def test_a_call_that_uses_its_key_passes() -> None:
+    assert charged_once(careful)
+
+
+def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> None:
+    failure = failure_of(charged_once(impatient))
+    assert "was down for 5 s" in failure.deviations[0]
+    assert "ran twice, the second time with a new step_key()" in failure.deviations[1]
+    assert not charged_once(impatient, token=failure.token)
+    assert charged_once(impatient, max_downtime=4)
+
+
+def test_a_downtime_fires_the_last_timeout_too() -> None:
+    @program
+    def waiting() -> Do[None, Timeout]:
+        yield from free_sleep(1).timeout(86_400).exit()
+        yield from free_sleep(1).then(free_sleep(1)).timeout(86_400)
+
+    failure = failure_of(crash_sweep(waiting(), lambda it: not isinstance(it, FailedWith)))
+    assert "was down for 86,401 s" in failure.deviations[0]
+
+
+# ------------------------------------------------------------ what a crash is
+
+
+@dataclass(frozen=True)
+class Work(Message[None]):
+    pass
+
+
+def test_a_dead_process_does_nothing_more() -> None:
+    log: list[str] = []
+    seen: set[tuple[str, ...]] = set()
+
+    async def slow() -> None:
+        try:
+            log.append("begin")
+            await asyncio.sleep(1)
+            log.append("end")
+        finally:
+            log.append("finally")
+
+    class Worker(Actor[Work]):
+        @handler
+        async def work(self, _: Work) -> None:
+            await slow()
+
+        @override
+        def on_stopped(self) -> None:
+            log.append("stopped")
+
+    def check() -> None:
+        seen.add(tuple(log))
+        log.clear()  # so no run may go without its check
+
+    @program
+    def main(by_actor: bool) -> Do[None, Any]:
+        yield from free_ask(ActorRef[Work].at("/worker"), Work()) if by_actor else free_call(slow)
+
+    whole = ("begin", "end", "finally")
+    for by_actor in (False, True):
+        assert crash_sweep(main(by_actor), check, on_start=lambda it: it.spawn(Worker, "worker"))
+        assert seen == {whole, ("begin", *whole), (*whole, *whole)}
+        seen.clear()
+        log.clear()
+
+
+def test_signals_are_stored_once_and_again_goes_on_with_another_program() -> None:
+    @program
+    def second(first: int) -> Do[list[int]]:
+        return [first, (yield from free_signal("n")), (yield from free_signal("n"))]
+
+    @program
+    def main() -> Do[Again]:
+        return Again(second((yield from free_signal("n"))))
+
+    signals = [("n", 1), ("n", 2), ("n", 3)]
+    verdict = crash_sweep(
+        main(), lambda it: it == Succeeded([1, 2, 3]), programs=[second], signals=signals
+    )
+    assert verdict.ok, str(verdict)
+    assert crash_sweep(main(), programs=[second], signals={"n": 1}).failure is not None
+
+
+# ------------------------------------------------------------ findings and arguments
+
+
+@program
+def ends(how: str) -> Do[None, Any]:
+    if how == "waits":
+        yield from free_signal("never")
+    while how == "sleeps":
+        yield from free_sleep(1)
+    if how == "again":
+        return Again(ends(how))  # type: ignore[return-value]  # pyright: ignore[reportReturnType]
+    if how == "defect":
+        raise ZeroDivisionError
+    return None
+
+
+@pytest.mark.parametrize(
+    ("how", "error"),
+    [("waits", Deadlock), ("sleeps", Livelock), ("again", Livelock), ("defect", ZeroDivisionError)],
+)
+def test_without_a_check_the_run_must_end_well(how: str, error: type[Exception]) -> None:
+    failure = failure_of(crash_sweep(ends(how), max_steps=40))
+    assert isinstance(failure.error, error)
+    assert failure.deviations[0] == "it fails without a crash"
+    assert ("the run waits for signal 'never'" in failure.deviations) is (how == "waits")
+
+
+async def refuses(_outcome: object) -> bool:
+    return False
+
+
+@program
+def reads() -> Do[bool, Any]:
+    return bool((yield from free_ask(LEDGER, Read()))[0])
+
+
+@pytest.mark.parametrize("check", [refuses, reads, list, lambda _, system: system is None])
+def test_a_check_of_any_shape_can_fail(check: Any) -> None:
+    failure = failure_of(crash_sweep(ends("well"), check=check, actors=[Ledger]))
+    assert "check returned" in str(failure.error)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "text"),
+    [
+        ({"program": ends}, "crash_sweep: program must be"),
+        ({"program": ends("well").timeout(1)}, "must be a call of a function with @program"),
+        ({"check": True}, "check must be a function"),
+        ({"actors": Ledger}, "actors must be like"),
+        ({"programs": ends}, "programs must be a list"),
+        ({"signals": ["approved"]}, "signals must be a dict"),
+        ({"max_downtime": -1}, "max_downtime must be"),
+        ({"seed": -1}, "seed must be"),
+        ({"token": "ef5:AAAA"}, "not the token of a crash sweep"),
+    ],
+)
+def test_a_wrong_argument_is_raised(arguments: dict[str, Any], text: str) -> None:
+    given: dict[str, Any] = {"program": ends("well"), **arguments}
+    with pytest.raises((TypeError, ValueError, BadToken), match=text):
+        crash_sweep(**given)
+
+
+def test_a_bare_assert_of_pytest_shows_the_error_and_the_token() -> None:
+    verdict = charged_once(checkout)
+    with pytest.raises(AssertionError, match=rf"check returned False.*{failure_of(verdict).token}"):
+        assert verdict.ok
+
+
+async def test_it_works_inside_of_a_running_loop() -> None:
+    assert crash_sweep(ends("well")).runs == 5  # without a crash; before and after start and end
+
+
+def test_it_does_not_import_pytest() -> None:
+    code = (
+        "from effactor.interpreters import crash_sweep; import sys; exit('pytest' in sys.modules)"
+    )
+    subprocess.run([sys.executable, "-c", code], check=True)
