@@ -30,6 +30,7 @@ from effactor import (
     free_tell,
     handler,
     program,
+    pure,
     virtual,
 )
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
@@ -186,7 +187,10 @@ def test_a_downtime_fires_the_last_timeout_too() -> None:
         yield from free_sleep(1).timeout(86_400).exit()
         yield from free_sleep(1).then(free_sleep(1)).timeout(86_400)
 
-    failure = failure_of(crash_sweep(waiting(), lambda it: not isinstance(it, FailedWith)))
+    def check(outcome: object) -> None:
+        assert not isinstance(outcome, FailedWith)
+
+    failure = failure_of(crash_sweep(waiting(), check))
     assert "was down for 86,401 s" in failure.deviations[0]
 
 
@@ -244,10 +248,11 @@ def test_signals_are_stored_once_and_again_goes_on_with_another_program() -> Non
     def main() -> Do[Again]:
         return Again(second((yield from free_signal("n"))))
 
+    def check(outcome: object) -> None:
+        assert outcome == Succeeded([1, 2, 3])
+
     signals = [("n", 1), ("n", 2), ("n", 3)]
-    verdict = crash_sweep(
-        main(), lambda it: it == Succeeded([1, 2, 3]), programs=[second], signals=signals
-    )
+    verdict = crash_sweep(main(), check, programs=[second], signals=signals)
     assert verdict.ok, str(verdict)
     assert crash_sweep(main(), programs=[second], signals={"n": 1}).failure is not None
 
@@ -261,6 +266,8 @@ def ends(how: str) -> Do[None, Any]:
         yield from free_signal("never")
     while how == "sleeps":
         yield from free_sleep(1)
+    while how == "spins":
+        yield from pure(None)
     if how == "again":
         return Again(ends(how))  # type: ignore[return-value]  # pyright: ignore[reportReturnType]
     if how == "defect":
@@ -270,7 +277,13 @@ def ends(how: str) -> Do[None, Any]:
 
 @pytest.mark.parametrize(
     ("how", "error"),
-    [("waits", Deadlock), ("sleeps", Livelock), ("again", Livelock), ("defect", ZeroDivisionError)],
+    [
+        ("waits", Deadlock),
+        ("sleeps", Livelock),
+        ("spins", Livelock),
+        ("again", Livelock),
+        ("defect", ZeroDivisionError),
+    ],
 )
 def test_without_a_check_the_run_must_end_well(how: str, error: type[Exception]) -> None:
     failure = failure_of(crash_sweep(ends(how), max_steps=40))
@@ -283,12 +296,20 @@ async def refuses(_outcome: object) -> bool:
     return False
 
 
+def by_name(system: object, outcome: object) -> bool:
+    return not (isinstance(system, ActorSystem) and outcome == Succeeded(None))
+
+
+def with_default(_outcome: object, system: object = None, mine: int = 1) -> bool:
+    return not (isinstance(system, ActorSystem) and mine == 1)
+
+
 @program
 def reads() -> Do[bool, Any]:
     return bool((yield from free_ask(LEDGER, Read()))[0])
 
 
-@pytest.mark.parametrize("check", [refuses, reads, list, lambda _, system: system is None])
+@pytest.mark.parametrize("check", [refuses, reads, lambda: 0, by_name, with_default])
 def test_a_check_of_any_shape_can_fail(check: Any) -> None:
     failure = failure_of(crash_sweep(ends("well"), check=check, actors=[Ledger]))
     assert "check returned" in str(failure.error)
@@ -321,7 +342,8 @@ def test_a_bare_assert_of_pytest_shows_the_error_and_the_token() -> None:
 
 
 async def test_it_works_inside_of_a_running_loop() -> None:
-    assert crash_sweep(ends("well")).runs == 5  # without a crash; before and after start and end
+    verdict = crash_sweep(ends("well"), setup={0: 0}.clear)  # it has no signature
+    assert verdict.runs == 5  # without a crash; before and after the start and the end
 
 
 def test_it_does_not_import_pytest() -> None:

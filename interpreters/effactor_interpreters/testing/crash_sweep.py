@@ -23,23 +23,27 @@ import math
 import re
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
+from functools import partial
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, waiting_time
 from effactor.errors import BadToken
 from effactor.programs._exits import Died
+from effactor.programs._names import shown
 from effactor.programs._program import Block, Program
 from effactor.programs._structure import is_program
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.fibers.stepping import _Stepper
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
+from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, run_in
 from effactor_interpreters.simulation.world.world import SimulatedWorld
@@ -100,9 +104,7 @@ class _Life(SimulatedWorld):
         """Record the steps that *durable* begins."""
 
         def perform(key: str, step: Any, real: Any = durable._parts.performer.perform) -> Any:
-            text = self.steps_begun[key.split("/", 2)[2]] = getattr(
-                step, "describe", step.__repr__
-            )()
+            text = self.steps_begun[key.split("/", 2)[2]] = shown(step)
             self.note("io", "/run", "/run", text)
             return real(key, step)
 
@@ -121,7 +123,7 @@ class _Life(SimulatedWorld):
             self.transactions, self.steps = self.transactions + 1, self.steps + 1
             if 0 < self.crash <= 2 * self.transactions:
                 with suppress(_Crash):
-                    self.disk.apply(lambda db: self._die(function, db))
+                    self.disk.apply(partial(self._die, function))
                 await asyncio.Future()
         return self.disk.apply(function)
 
@@ -142,7 +144,7 @@ class _Life(SimulatedWorld):
     @override
     def end(self) -> None:
         machine = self._machine()
-        self.waits = machine.waits() if machine is not None else []
+        self.waits: list[str] = machine.waits() if machine is not None else []
         if not self.died.done():
             super().end()
 
@@ -175,6 +177,8 @@ def crash_sweep(
     or `on_stopped`. A new process resumes the run at once. If the run waits for a sleep or a
     timeout, the crash is also tried with a downtime that lets the first of them pass, and one that
     lets all pass. So the outcome may differ from that of a run without a crash: check an invariant.
+
+    Python closes the coroutines of the dead processes when the sweep has ended, after all checks.
 
     In a test, write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
 
@@ -211,31 +215,30 @@ def crash_sweep(
     check_seed(SWEEP, seed)
     check_count(SWEEP, "max_steps", max_steps)
     waiting_time(SWEEP, max_downtime, "max_downtime")
-    todo = [(0, 0, seed)]  # crash, downtime and seed; the last one is next
+    todo: list[tuple[int, int]] = [(0, 0)]  # crashes and downtimes; the last one is next
     if token is not None:
         if not (found := re.fullmatch(r"crash-(\d+)-down-(\d+)-seed-(\d+)", str(token))):
             raise BadToken(token, "it is not the token of a crash sweep")
-        todo = [(int(found[1]), int(found[2]), int(found[3]))]
+        todo, seed = [(int(found[1]), int(found[2]))], int(found[3])
     pairs: list[Any] = list(signals.items() if isinstance(signals, dict) else signals)
     if not all(type(each) is tuple and len(each) == 2 for each in pairs):  # noqa: PLR2004
         raise TypeError(f"{SWEEP}: signals must be a dict, or a list of pairs, got {signals!r}")
-    own: Any = (
-        [SimpleNamespace(__effactor_program__=program.function)] if type(program) is Block else []
-    )
+    known: list[Any] = list(programs)
+    if issubclass(type(program), Block):  # the call knows the body of its function
+        known.append(SimpleNamespace(__effactor_program__=cast("Any", program).function))
 
     async def work(life: _Life, system: ActorSystem) -> None:
         if life is first:
             await _call(setup, system, system)
-        known: list[Any] = [*own, *programs]
         durable = Durable(system, "sim.db", known, actors=actors, handlers=handlers, shared=shared)
         durable._programs.call_of(SWEEP, program, "")
         life.watch(durable)
         await _call(on_start, system, system)
+        [(sent,)] = await durable._journal.read("SELECT coalesce(max(seq), 0) FROM sqlite_sequence")
         async with durable:
-            await durable.start(program, id=_RUN)
-            [(sent,)] = await durable._journal.read("SELECT total(seq) FROM sqlite_sequence")
-            with suppress(LookupError):  # the run has ended
-                for name, value in pairs[int(sent) :]:
+            for name, value in pairs[sent:]:
+                await durable.start(program, id=_RUN)
+                with suppress(LookupError):  # the run has ended
                     await durable.signal(_RUN, name, value)
             outcome = await durable._exit_of(program, _RUN)
             life.is_checked = True
@@ -246,8 +249,10 @@ def crash_sweep(
 
     runs = 0
     with guarded(), ExitStack() as dead:
+        dead.callback((patches := Patches()).undo)
+        patches.put_inside(_Stepper, "out_of_fuel", _out_of_fuel)
         while todo:
-            (crash, downtime, seed), runs = todo.pop(), runs + 1
+            (crash, downtime), runs = todo.pop(), runs + 1
             first = last = _Life(seed, crash)
             run = first.run(work, max_steps)
             if first.died.done():
@@ -260,26 +265,32 @@ def crash_sweep(
                 if first.durable is None:
                     raise run.error
                 trace = Trace(tuple(each for each in run.trace if each.source == "/run"))
-                token, story = (
-                    f"crash-{crash}-down-{downtime}-seed-{seed}",
-                    _story(first, last, downtime),
-                )
+                token = f"crash-{crash}-down-{downtime}-seed-{seed}"
+                story = _story(first, last, downtime)
                 failure = Failure(run.error, token, story, trace, schedule=runs, strategy=SWEEP)
                 return _Verdict(False, runs, False, failure, None, strategy=SWEEP, seed=seed)
             if token is None and not crash:
-                todo = [(each, 0, seed) for each in range(2 * first.transactions, 0, -1)]
+                todo = [(each, 0) for each in range(2 * first.transactions, 0, -1)]
             elif token is None and not downtime and (left := last.timers_left):
                 longer = sorted({int(max(0, each)) + 1 for each in (min(left), max(left))})
-                todo += [(crash, each, seed) for each in longer[::-1] if each <= max_downtime]
+                todo += [(crash, each) for each in longer[::-1] if each <= max_downtime]
     return _Verdict(True, runs, token is None, None, None, strategy=SWEEP, seed=seed)
+
+
+def _out_of_fuel(world: SimulatedWorld, stepper: Any, fiber: Any) -> bool:
+    """Raise `Livelock` in a program that loops without a step."""
+    world.refuel("/run")
+    return super(_Stepper, stepper).out_of_fuel(fiber)
 
 
 async def _call(function: Any, first: object, system: ActorSystem) -> Any:
     """Call a function of the user with the arguments that it needs, and wait for its answer."""
-    given = inspect.signature(function).parameters.values() if function else ()
-    names = [it.name for it in given if it.default is it.empty and it.kind <= it.VAR_POSITIONAL]
-    arguments = [first if not n and name != "system" else system for n, name in enumerate(names)]
-    answer = function and function(*arguments[:2])
+    given: Any = ()
+    with suppress(TypeError, ValueError):  # None, or a builtin such as `dict.clear`
+        given = inspect.signature(function).parameters.values()
+    needed = [it for it in given if it.default is it.empty or it.name == "system"]
+    names, rest = [it.name for it in needed if it.kind <= it.VAR_POSITIONAL], [system, first]
+    answer = function and function(*(system if it == "system" else rest.pop() for it in names[:2]))
     answer = system.run_free(answer) if is_program(answer) else answer
     return await answer if inspect.isawaitable(answer) else answer
 
