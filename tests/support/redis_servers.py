@@ -1,4 +1,4 @@
-"""A private redis-server for tests, and how it fits a virtual clock.
+"""A private redis-server for tests, a proxy that can fail, and how a server fits a virtual clock.
 
 The root conftest.py loads the fixtures. `make test` leaves out the tests that use them.
 """
@@ -6,11 +6,16 @@ The root conftest.py loads the fixtures. `make test` leaves out the tests that u
 from __future__ import annotations
 
 import asyncio
+import select
 import socket
 import subprocess
+import threading
+from contextlib import suppress
+from dataclasses import dataclass
 from hashlib import sha1
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, cast
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Any, Final, Literal, cast
 
 import pytest
 
@@ -26,12 +31,26 @@ _SCRIPT: Final = SCRIPT.replace("redis.call('TIME')", "{KEYS[1], KEYS[2]}")
 _SHA: Final = sha1(_SCRIPT.encode(), usedforsecurity=False).hexdigest()
 
 
+def free_port() -> int:
+    """Return a port of the loopback interface that nobody uses now."""
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port: int = free.getsockname()[1]
+        return port
+
+
+def block_until(is_true: Callable[[], object], seconds: float = 30.0) -> None:
+    """Wait for a condition, without an event loop."""
+    end = monotonic() + seconds
+    while not is_true():
+        assert monotonic() < end, f"not true after {seconds} s"
+        sleep(0.01)
+
+
 class RedisServer:
     """A redis-server on a free port of the loopback interface, and on a socket in its folder."""
 
     def __init__(self, folder: Path, *options: str) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port: Final[int] = free.getsockname()[1]
+        self.port: Final = free_port()
         self.folder: Final = folder
         self.options: Final = options
         self.url: Final = f"redis://127.0.0.1:{self.port}"
@@ -41,6 +60,7 @@ class RedisServer:
     def start(self) -> None:
         """Start it, and wait until it accepts connections."""
         settings = {"port": self.port, "bind": "127.0.0.1", "unixsocket": self.path, "save": ""}
+        settings["repl-diskless-sync-delay"] = 0  # a replica gets its first copy at once
         options = [part for name, value in settings.items() for part in (f"--{name}", str(value))]
         self.process = subprocess.Popen(
             ["redis-server", *options, *self.options],  # noqa: S607 - wherever it is installed
@@ -65,14 +85,113 @@ class RedisServer:
         self.process.communicate()
 
     def do(self, *command: object) -> bytes:
-        """Do a command whose reply is one line."""
+        """Do a command whose reply is one line, or one text."""
         parts = [str(part).encode() for part in command]
         packed = b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in parts)
         self._socket.sendall(b"*%d\r\n%b" % (len(parts), packed))
         reply = b""
         while not reply.endswith(b"\r\n"):
             reply += self._socket.recv(1000)
+        if reply.startswith(b"$"):
+            head = reply.partition(b"\r\n")[0]
+            while len(reply) < len(head) + int(head[1:]) + 3:
+                reply += self._socket.recv(1000)
         return reply[:-2]
+
+    def info(self, name: str) -> str:
+        """Return a value of INFO, such as "role"; "" if there is none."""
+        lines = self.do("INFO", "everything").decode().splitlines()
+        return next((each.partition(":")[2] for each in lines if each.startswith(f"{name}:")), "")
+
+    def follow(self, port: int) -> None:
+        """Become a replica of a server, or of a `Proxy` before it, and wait for the first copy."""
+        self.do("REPLICAOF", "127.0.0.1", port)
+        block_until(lambda: self.info("master_link_status") == "up")
+
+    def hand_over(self, replica: RedisServer) -> None:
+        """Change roles with a replica, and lose nothing: a planned failover."""
+        block_until(lambda: "state=online" in self.info("slave0"))
+        assert self.do("FAILOVER") == b"+OK"
+        block_until(lambda: replica.info("role") == "master")
+        block_until(lambda: self.info("master_failover_state") == "no-failover")
+
+    def promote(self) -> None:
+        """Become a primary, with what has been replicated so far."""
+        self.do("REPLICAOF", "NO", "ONE")
+
+
+@dataclass(eq=False)
+class _Link:
+    """A connection through a `Proxy`."""
+
+    is_cut: bool
+    loses: Literal["nothing", "replies", "all"]
+
+
+class Proxy:
+    """Passes connections on to a port. It has threads of its own, so the test's loop may block.
+
+    Attributes:
+        target: The port for new connections. It can be changed, as the address of a name can.
+        refuses: Whether new connections are closed at once.
+        swallows: Whether new connections are accepted, and stay silent.
+        connections: How many have been accepted.
+    """
+
+    def __init__(self, target: int) -> None:
+        self.target = target
+        self.refuses = False
+        self.swallows = False
+        self.connections = 0
+        self._links: set[_Link] = set()
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.port: Final[int] = self._listener.getsockname()[1]
+        self.url: Final = f"redis://127.0.0.1:{self.port}"
+        self._threads = [threading.Thread(target=self._accept, daemon=True)]
+        self._is_open = True
+        self._threads[0].start()
+
+    def cut(self) -> None:
+        """Close the present connections. Nothing more is passed on."""
+        for link in list(self._links):
+            link.is_cut = True
+
+    def silence(self, *, only_replies: bool = False) -> None:
+        """Let the present connections stay open and lose what is sent, for good."""
+        for link in list(self._links):
+            link.loses = "replies" if only_replies else "all"
+
+    def close(self) -> None:
+        """Close the port and all connections."""
+        self._is_open = False
+        for thread in self._threads:
+            thread.join()
+
+    def _accept(self) -> None:
+        with self._listener:
+            while self._is_open:
+                if select.select([self._listener], [], [], 0.02)[0]:
+                    near, _ = self._listener.accept()
+                    link = _Link(self.refuses, "all" if self.swallows else "nothing")
+                    self._links.add(link)
+                    self.connections += 1
+                    thread = threading.Thread(target=self._pass, args=(near, link), daemon=True)
+                    thread.start()
+                    self._threads.append(thread)
+
+    def _pass(self, near: socket.socket, link: _Link) -> None:
+        with suppress(OSError), near, socket.create_connection(("127.0.0.1", self.target)) as far:
+            for each in near, far:
+                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                each.settimeout(10)  # a process that is paused reads nothing
+            while self._is_open and not link.is_cut:
+                for source in select.select([near, far], [], [], 0.02)[0]:
+                    data = source.recv(1 << 18)
+                    if not data or link.is_cut:
+                        link.is_cut = True
+                    elif link.loses == "nothing" or (link.loses == "replies" and source is near):
+                        (far if source is near else near).sendall(data)
+        self._links.discard(link)
 
 
 class VirtualTime:
@@ -173,3 +292,17 @@ def start_redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[.
     for server in servers:
         if server.is_up:
             server.stop()
+
+
+@pytest.fixture
+def start_proxy() -> Iterator[Callable[[int], Proxy]]:
+    """Start a proxy before a port."""
+    proxies: list[Proxy] = []
+
+    def start(target: int) -> Proxy:
+        proxies.append(Proxy(target))
+        return proxies[-1]
+
+    yield start
+    for proxy in proxies:
+        proxy.close()
