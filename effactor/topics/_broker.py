@@ -7,9 +7,11 @@ does its I/O in its own tasks.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
+
+from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -17,6 +19,17 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Key, Subscription, Topic
 
 M_co = TypeVar("M_co", covariant=True)
+
+MALFORMED: Final = Encoded("", b"")
+"""Stands in a `Batch` for an entry at a server that is no message. It becomes a dead letter."""
+
+
+class Resent(NamedTuple):
+    """A dead letter that is in its partition again, with its first id. Other groups skip it."""
+
+    message: Any
+    group: str
+    id: str
 
 
 @final
@@ -111,6 +124,13 @@ class Member(Protocol):
         Returns:
             Whether the member may continue with the other messages. If not, another member gets
             them, because the lease has ended or the member has more than its share.
+        """
+        ...
+
+    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+        """Return the output that stores a message of a batch as a dead letter of the group.
+
+        Pass it to the `acknowledge` that includes the message: then both happen, or neither.
         """
         ...
 

@@ -20,9 +20,9 @@ from effactor_interpreters.brokers.redis.client import (
     decode,
     encode,
     pairs,
-    unpack,
     wrong_partitions,
 )
+from effactor_interpreters.brokers.redis.dead_letters import read_entry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -125,7 +125,7 @@ class RedisMember:
             held = Held(assigned, assigned.first, 0.0)
             self.held.append(held)
         held.assigned, held.until = assigned, now + self.lease
-        messages = [(unpack(fields[1]), decode(fields[0])) for _, fields in entries]
+        messages = [read_entry(fields) for _, fields in entries]
         if not messages:  # there was no room for them any more
             held.handled, held.is_due, self.wants = assigned.end, True, True
             self._group.report()
@@ -157,6 +157,13 @@ class RedisMember:
         held.has_stopped = is_left and (held.stops or not self._has_time(held))
         self._group.report()
         return is_left and not held.has_stopped
+
+    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+        """Return the output that stores a message as a dead letter."""
+        entry = f"{batch.first + number + 1}-{batch.ids[number]}"
+        about = encode([batch.topic, batch.partition, self._group._name, batch.id_of(number), reason])
+        command = "give_up", batch.topic, batch.partition, entry, about
+        return Output(Publication(self._group._topic, [command], len), lambda: None)
 
     def leave(self, *, ends: bool = False) -> None:
         """Leave the group, which may end with its last member."""
@@ -363,7 +370,7 @@ class GroupAtServer:
             before = [("when", groups, self._name, state)]
             before += [await self._check_partitions(sink) for sink in sinks.values()]
             look = "look", topic.name, self._name
-            commands = *before, *reads, *writes, *published, look, ("last_entry",)
+            commands = *before, *reads, *published, *writes, look, ("last_entry",)
             sent, self._is_current = clock(), True
             results = await session.call(*commands)
             if len(results) < len(commands):
@@ -374,7 +381,7 @@ class GroupAtServer:
             self._is_due |= bool(new.gone) or new.counts != known.counts
             if new.counts != known.counts and rules.has_free(new.ends(topic.partitions), now):
                 session.send(("wake", topic.name))  # others have looked before this write
-            at = len(commands) - 2 - len(published)
+            at = len(before) + len(reads)
             for each in publications:
                 each.read(results[at:])
                 at += len(each.commands)

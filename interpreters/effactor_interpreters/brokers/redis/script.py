@@ -64,6 +64,18 @@ function own.wake(topic)
   redis.call('DEL', idle)
 end
 
+-- Add an entry with these fields to a partition. It has its place, and a number for its id. That
+-- follows the clock: if the server loses data, places are used again, and ids are not.
+function own.append(topic, partition, ...)
+  local log = prefix .. 'topic:' .. topic
+  local time, id = redis.call('TIME'), redis.call('HGET', log, 'id') or 0
+  id = string.format('%.0f', math.max(time[1] * 1000000 + time[2], id + 1))
+  redis.call('HSET', log, 'id', id)
+  local place = redis.call('HINCRBY', log, partition, 1)
+  redis.call('XADD', log .. ':' .. partition, place .. '-' .. id, ...)
+  own.wake(topic)
+end
+
 -- Publish a message. Return the number of the entry that the caller itself gets, or '', and the
 -- message for which there is no room any more, or ''; or what is wrong.
 function own.publish(topic, partitions, partition, key, message, sender, capacity, rule)
@@ -79,13 +91,7 @@ function own.publish(topic, partitions, partition, key, message, sender, capacit
       redis.call('XDEL', place, oldest[1])
       lost = oldest[2][2]
     end
-    -- The entry has the message's place, and a number for its id. That follows the clock: if the
-    -- server loses data, places are used again, and ids are not.
-    local time, id = redis.call('TIME'), redis.call('HGET', log, 'id') or 0
-    id = string.format('%.0f', math.max(time[1] * 1000000 + time[2], id + 1))
-    redis.call('HSET', log, 'id', id)
-    redis.call('XADD', place, redis.call('HINCRBY', log, partition, 1) .. '-' .. id, key, message)
-    own.wake(topic)
+    own.append(topic, partition, key, message)
   end
   local of_all = prefix .. 'subscribers:'
   local sets = {of_all, of_all .. topic}
@@ -151,6 +157,22 @@ function own.forget(topic, partition)
   if least then return redis.call('XTRIM', log .. ':' .. partition, 'MINID', least + 1) end
   redis.call('DEL', log .. ':' .. partition)
   return redis.call('HDEL', log, 'partitions')
+end
+
+-- Copy an entry of a partition to the dead letters. It must come before the entry is deleted.
+function own.give_up(topic, partition, entry, about)
+  local found = redis.call('XRANGE', prefix .. 'topic:' .. topic .. ':' .. partition, entry, entry)[1]
+  return found and redis.call('XADD', prefix .. 'dead-letters', '*', 'about', about, unpack(found[2]))
+end
+
+-- Move a dead letter to its partition, for its group alone. Return 1; 0 if it is gone; false if the
+-- group is.
+function own.resend(entry, topic, partition, group, id)
+  local found = redis.call('XRANGE', prefix .. 'dead-letters', entry, entry)[1]
+  if not found then return 0 end
+  if redis.call('HEXISTS', prefix .. 'topic:' .. topic .. ':groups', group) == 0 then return false end
+  own.append(topic, partition, found[2][3], found[2][4], 'group', group, 'id', id)
+  return redis.call('XDEL', prefix .. 'dead-letters', entry)
 end
 
 -- A call that has taken effect before the connection was lost is not to do so again.
