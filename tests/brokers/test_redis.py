@@ -257,7 +257,7 @@ def test_after_a_loss_it_connects_again_and_has_what_was_accepted(
     with caplog.at_level(logging.INFO):
         tried, *seen = run(main())
     assert seen == [[1, 2, 3]] * 2
-    assert 30 <= tried <= 40  # each 2 seconds, at last
+    assert 60 <= tried <= 70  # 4 in a second while the lease lasts, and then each 2 seconds
     assert [record.message.partition(" is lost")[0] for record in caplog.records] == [
         "the connection to Redis at a model",
         "connected to Redis at a model again",
@@ -324,7 +324,7 @@ def test_it_does_not_wait_for_a_connection_that_says_nothing() -> None:
 
     seen, seconds = run(main())
     assert seen == [1]
-    assert 5 < seconds < 11
+    assert 2.5 < seconds < 5
 
 
 def test_a_system_ends_without_its_server(server: RedisServer) -> None:

@@ -199,25 +199,17 @@ def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -
     assert world.run(scenario) == (0, 1)
 
 
-def test_an_ask_whose_reply_a_full_server_refuses_is_lost(
-    start_redis: Callable[..., RedisServer], caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_full_server_takes_the_reply_to_an_ask(start_redis: Callable[..., RedisServer]) -> None:
     server = start_redis()
 
-    async def main() -> None:
+    async def main() -> Any:
         time = VirtualTime(server)
         async with process("shop", time), process("web", time) as web:
             asked = asyncio.ensure_future(web.ask(CLERK, 1))
             await asyncio.sleep(0.5)
             server.do("CONFIG", "SET", "maxmemory", 1)
-            await asyncio.sleep(1)
-            server.do("CONFIG", "SET", "maxmemory", 0)
-            with pytest.raises(AskLost):
-                await asked
+            assert not asked.done()
+            return await asked
 
-    try:
-        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
-            runner.run(main())
-    finally:
-        server.stop()
-    assert "maxmemory" in caplog.text
+    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        assert runner.run(main()) == 1

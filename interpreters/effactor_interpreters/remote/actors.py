@@ -8,9 +8,9 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.actors._remote_address import RemoteAddress, remote_address
-from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull
+from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull, ServerFull
 from effactor_interpreters.brokers.redis.broker import RedisBroker
-from effactor_interpreters.brokers.redis.client import CONNECTING, MODEL, encode
+from effactor_interpreters.brokers.redis.client import CONNECTING, encode
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.remote.encoding import write, write_options
 from effactor_interpreters.remote.hosted import HostedActors
@@ -95,7 +95,8 @@ class RemoteActors:
     def is_at(self, server: str) -> bool:
         """Return whether an address with this server means the server of the broker."""
         here = self._session.address
-        return here == MODEL or here.startswith("/") or _full(here) == _full(server)
+        # A model, a socket and the primary of a Sentinel have no host and port.
+        return ":" not in here or _full(here) == _full(server)
 
     def cell(self, system: System, path: str) -> RemoteCell:
         """Return what stands for the actor of an address."""
@@ -216,7 +217,7 @@ class RemoteActors:
             request.process = way.process
             command = "send", way.process, "message", request.number, header, data
             read = partial(way.note_result, sending)
-            sent = self._session.call(command, once=True, volatile=True, read=read)
+            sent = self._session.call(command, adds=True, volatile=True, read=read)
             sent.add_done_callback(partial(self._sent, name, way, sending))
 
     def _look(self, name: str, way: _Way) -> None:
@@ -253,7 +254,11 @@ class RemoteActors:
     def _sent(self, name: str, way: _Way, sending: _Sending, result: Future[Any]) -> None:
         """Learn whether the process was still there."""
         request = sending.request
-        if result.exception() is not None:
+        if isinstance(result.exception(), ServerFull):
+            request.process = ""
+            if not request.reply.done():
+                request.reply.set_exception(result.exception())
+        elif result.exception() is not None:
             request.process = ""
             way.waiting.append(sending)
             self._give_up(way, f"is unreachable: {result.exception()}")

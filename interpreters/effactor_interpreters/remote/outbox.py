@@ -90,7 +90,7 @@ class Outbox:
     def _send(self, most: int = _AT_ONCE) -> None:
         self._broker.expect(self._topic)
         commands = [each.command for each in islice(self.unsent, most)]
-        self._call = self._broker.session.call(*commands)
+        self._call = self._broker.session.call(*commands, adds=True)
         self._call.add_done_callback(partial(self._sent, len(commands)))
 
     def _sent(self, count: int, call: asyncio.Future[Any]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
@@ -107,9 +108,15 @@ class RedisBroker(Broker):
         self.codec: Final = codec or Codec()
         check_type(where, "prefix", prefix, str, "a str")
         check_type(where, "codec", self.codec, Codec, "a Codec")
-        connect, address = redis_clients(where, server)
+        self._new_session = partial(Session, *redis_clients(where, server), prefix, patience)
+        self._inherited: list[Session] = []
+        self._begin()
+
+    def _begin(self) -> None:
+        """Begin all that belongs to one process."""
+        self._pid = os.getpid()
         self._listeners: tuple[Listener, ...] = ()
-        self.session: Final = Session(connect, address, prefix, patience)
+        self._session = self._new_session()
         self.session.inbox.receivers["publish"] = self._published
         self.session.inbox.receivers["wake"] = self._woken
         self.session.renewals.append(self._renew)
@@ -119,6 +126,17 @@ class RedisBroker(Broker):
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
         self._number = 0
         self.extension: Extension | None = None
+
+    @property
+    def session(self) -> Session:
+        """The session of this process. The child of a fork begins with nothing of its parent.
+
+        :meta private:
+        """
+        if self._pid != os.getpid():
+            self._inherited.append(self._session)  # its end would close the parent's connections
+            self._begin()
+        return self._session
 
     @override
     def __repr__(self) -> str:
@@ -152,7 +170,7 @@ class RedisBroker(Broker):
         commands = self.publishing(topic, message, key, sender, self._capacity, "drop_oldest")
         self.expect(topic)
         read = partial(self.outcome, topic, self._capacity)
-        outcome = self.session.call(*commands, once=True, read=read)
+        outcome = self.session.call(*commands, adds=True, read=read)
         return self._heard(outcome) if topic.compact else outcome
 
     def expect(self, topic: Topic[Any]) -> None:
@@ -197,15 +215,11 @@ class RedisBroker(Broker):
         commands = self.publishing(topic, message, key, None, self._capacity, "drop_oldest")
         return Publication(topic, commands, partial(self.outcome, topic, self._capacity))
 
-    def outcome(self, topic: Topic[Any], capacity: int, results: list[Any]) -> bytes | None:
+    def outcome(self, topic: Topic[Any], capacity: int, results: list[Any]) -> bytes:
         """Read what the server says of a message; return the number of our own entry, or b"".
-
-        It is None if the connection was lost after the server had the message.
 
         :meta private:
         """
-        if not results:
-            return None
         entry, lost = results[0]
         if entry == b"partitions":
             raise wrong_partitions(topic, int(lost))
@@ -217,12 +231,9 @@ class RedisBroker(Broker):
                 listener.lost(topic.name, unpack(lost), reason)
         return entry  # type: ignore[no-any-return]
 
-    async def _heard(self, outcome: Awaitable[bytes | None]) -> None:
+    async def _heard(self, outcome: Awaitable[bytes]) -> None:
         """Wait until the listeners of this process have received a message, too."""
-        entry = await outcome
-        if entry is None:
-            (entry,) = await self.session.call(("last_entry",))
-        if entry:
+        if entry := await outcome:
             await self.session.inbox.heard(entry)
 
     # ------------------------------------------------------------ subscribers without a group
@@ -230,6 +241,7 @@ class RedisBroker(Broker):
     @override
     def attach(self, listener: Listener) -> Callable[[], None]:
         """Tell a listener of the messages of the topics that it listens to."""
+        _ = self.session  # after a fork, this forgets the listeners of the parent
         self._listeners = *self._listeners, listener
 
         def detach() -> None:

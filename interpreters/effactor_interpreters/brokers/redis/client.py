@@ -104,7 +104,7 @@ class Client(Protocol):
         ...
 
 
-class CommandFailed(Exception):
+class CommandFailed(OSError):
     """The server has refused a command."""
 
 
@@ -144,8 +144,6 @@ class RedisClient:
         """Return the next reply."""
         try:
             return await self._connection.read_response()
-        except self._errors.NoScriptError as error:  # it learns the script with the next connection
-            raise _lost(error) from None
         except self._errors.ResponseError as error:
             return CommandFailed(str(error))
         except self._errors.RedisError as error:
@@ -213,9 +211,10 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
         "socket_connect_timeout": CONNECTING,
         "socket_timeout": None,  # a read waits as long as nothing comes
     }
-    make = pool.connection_class
     host, port = settings.get("host", "localhost"), settings.get("port", 6379)
-    address = settings.get("path") or f"{host}:{port}"
+    # The primary of a Sentinel has a name, and no address that lasts.
+    address = getattr(pool, "service_name", None) or settings.get("path") or f"{host}:{port}"
     if settings.get("db"):
         address += f"/{settings['db']}"
-    return lambda: RedisClient(lambda: make(**settings)), address
+    # This keeps the pool alive, to which a Sentinel's settings refer only weakly.
+    return lambda: RedisClient(lambda: pool.connection_class(**settings)), address

@@ -161,7 +161,9 @@ class RedisMember:
     def give_up(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores a message as a dead letter."""
         entry = f"{batch.first + number + 1}-{batch.ids[number]}"
-        about = encode([batch.topic, batch.partition, self._group._name, batch.id_of(number), reason])
+        about = encode(
+            [batch.topic, batch.partition, self._group._name, batch.id_of(number), reason]
+        )
         command = "give_up", batch.topic, batch.partition, entry, about
         return Output(Publication(self._group._topic, [command], len), lambda: None)
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.redis.client import Client
 
 
-BEATS: Final = 3
+BEATS: Final = 4
 """How often a process reports to the server within its patience."""
 
 
@@ -82,7 +82,7 @@ class ProcessInbox:
 
     def __init__(self, key: str) -> None:
         self.key: Final = key
-        self.receivers: Final[dict[str, Callable[..., None]]] = {}
+        self.receivers: Final[dict[str, Callable[..., None]]] = {"begin": lambda _: None}
         self.last: str = "0-0"
         self._waiting: deque[tuple[str, asyncio.Future[None]]] = deque()  # for entries
 
@@ -102,15 +102,13 @@ class ProcessInbox:
         await client.send([read])
         found = await client.receive()
         if isinstance(found, CommandFailed):
-            raise ConnectionError(str(found))
+            raise found
         for number, fields in found[0][1] if found else ():
             self.last = number.decode()
-            receive = self.receivers.get(fields[0].decode())
-            if receive is not None:
-                try:
-                    receive(*fields[1:])
-                except Exception:
-                    _log.exception("a message from Redis could not be handled")
+            try:
+                self.receivers[fields[0].decode()](*fields[1:])
+            except Exception:
+                _log.exception("the entry %s of %s cannot be handled: skipped", self.last, self.key)
         self._wake_waiting()
 
     async def heard(self, number: bytes) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import marshal
 from collections import deque
 from hashlib import sha1
 from importlib import import_module
@@ -92,7 +93,7 @@ class RedisModel:
         try:
             if name == b"SCRIPT":
                 number = sha1(arguments[1], usedforsecurity=False).hexdigest().encode()
-                head = b"return function(redis, cjson, ARGV) "
+                head = b"return function(redis, cjson, cmsgpack, ARGV) "
                 if number not in self._scripts:
                     self._scripts[number] = self._lua.execute(head + arguments[1] + b"\nend")
                 return number
@@ -128,8 +129,16 @@ class RedisModel:
         def encode(value: Any) -> bytes:
             return json.dumps(_from_lua(value, json=True)).encode()
 
-        redis, cjson = table({b"call": call}), table({b"decode": decode, b"encode": encode})
-        return _from_lua(self._scripts[number](redis, cjson, table(arguments)))
+        def pack(value: Any) -> bytes:
+            return marshal.dumps(_from_lua(value))
+
+        def unpack(packed: bytes) -> Any:
+            return to_lua(marshal.loads(packed))  # noqa: S302 - what `pack` has written
+
+        redis = table({b"call": call, b"acl_check_cmd": lambda *_: True})
+        cjson = table({b"decode": decode, b"encode": encode})
+        cmsgpack = table({b"pack": pack, b"unpack": unpack})
+        return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
 
 
 def _from_lua(value: Any, *, json: bool = False) -> Any:
@@ -278,6 +287,9 @@ class _Keys:
         else:
             self.do_del(key)
 
+    def do_info(self) -> bytes:
+        return b"maxmemory_policy:noeviction"
+
     def do_time(self) -> list[bytes]:
         seconds, microseconds = divmod(round(self.now * 1_000_000), 1_000_000)
         return [b"%d" % seconds, b"%d" % microseconds]
@@ -300,14 +312,15 @@ class _Keys:
         return value
 
     def do_set(self, key: bytes, value: bytes, *options: bytes) -> bytes | None:
-        if b"NX" in options and self.do_exists(key):
+        before = self.do_get(key)
+        if b"NX" in options and before is not None:
             return None
         self.do_del(key)
         self._values[key] = value
         for name, unit in ((b"EX", 1), (b"PX", 1000)):
             if name in options:
                 self._ends[key] = self.now + int(options[options.index(name) + 1]) / unit
-        return b"OK"
+        return before if b"GET" in options else b"OK"
 
     # ------------------------------------------------------------ hashes and sets
 

@@ -3,6 +3,10 @@
 A call is a list of commands: Redis's own, and those that are defined here. They take effect
 together. A call may begin with `when`: if a value has changed meanwhile, nothing is done. So all
 rules can be decided here, in Python, from what was read before.
+
+The script does a batch of calls, see session.py. Its arguments are the prefix, the process, the
+number of the batch or "", and for each call: its tag, how many arguments follow, and its commands,
+each after its length. It returns for each call the list of its results, or the text of an error.
 """
 
 from __future__ import annotations
@@ -13,6 +17,12 @@ from typing import Final
 FORMAT: Final = 3
 """Number of the way in which the script and its callers write their data. Another one needs a new
 number: processes that use different ones must not share keys."""
+
+COMMANDS: Final = """
+del evalsha exists get getdel hdel hexists hget hgetall hincrby hset hsetnx hvals pexpire sadd
+script|load set smembers srem sunion time xadd xdel xlen xrange xread xrevrange xtrim
+""".split()  # noqa: SIM905 - a list would take a line for each
+"""What a user of the server must be allowed. A test compares it with the code and the guide."""
 
 SCRIPT: Final = """
 local prefix, process, number = ARGV[1], ARGV[2], ARGV[3]
@@ -175,29 +185,64 @@ function own.resend(entry, topic, partition, group, id)
   return redis.call('XDEL', prefix .. 'dead-letters', entry)
 end
 
--- A call that has taken effect before the connection was lost is not to do so again.
+-- Return those of some commands that the user may not do.
+function own.refused(...)
+  local refused = {}
+  for _, name in ipairs({...}) do
+    local first, second = string.match(name, '([^|]*)|?(.*)')
+    local parts = {first, second ~= '' and second or prefix, prefix, prefix, prefix, prefix}
+    local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(parts))
+    if not (is_known and is_allowed) then refused[#refused + 1] = '+' .. name end
+  end
+  return refused
+end
+
+-- Do the commands of one call, which end before the argument `stop`.
+local function run(at, stop)
+  local results = {}
+  while at < stop do
+    local last = at + tonumber(ARGV[at])
+    local name, result = ARGV[at + 1]
+    if name == 'when' then
+      local value = redis.call('HGET', ARGV[at + 2], ARGV[at + 3]) or ''
+      if value ~= ARGV[at + 4] then return results end
+      result = 1
+    elseif own[name] then
+      result = own[name](unpack(ARGV, at + 2, last))
+    else
+      result = redis.call(unpack(ARGV, at + 1, last))
+    end
+    results[#results + 1] = result or false -- nil would end the list
+    at = last + 1
+  end
+  return results
+end
+
+-- A batch with a number keeps the results of its tagged calls, and finds those of the one before.
+-- A full server refuses only the first write of a script, and only one that needs memory.
+local done, before, kept, is_full = prefix .. 'done:' .. process, {}, {tonumber(number)}
 if number ~= '' then
-  local done = redis.call('GET', prefix .. 'done:' .. process)
-  if done and tonumber(done) >= tonumber(number) then return {} end
-  redis.call('SET', prefix .. 'done:' .. process, number, 'EX', 3600)
+  local is_set, found = pcall(redis.call, 'SET', done, '', 'GET')
+  is_full = not is_set and (string.find(tostring(found), 'OOM') or error(found))
+  if is_full then found = redis.call('GETDEL', done) end
+  local last = found and cmsgpack.unpack(found) or {0}
+  -- The batch was late, over a connection that its process has given up.
+  if last[1] > kept[1] then return redis.call('SET', done, found, 'EX', 3600) end
+  for place = 2, #last do before[last[place][1]] = last[place][2] end
 end
 
 local results, at = {}, 4
 while at <= #ARGV do
-  local last = at + tonumber(ARGV[at])
-  local name, result = ARGV[at + 1]
-  if name == 'when' then
-    local value = redis.call('HGET', ARGV[at + 2], ARGV[at + 3]) or ''
-    if value ~= ARGV[at + 4] then return results end
-    result = 1
-  elseif own[name] then
-    result = own[name](unpack(ARGV, at + 2, last))
-  else
-    result = redis.call(unpack(ARGV, at + 1, last))
+  local tag, stop = ARGV[at], at + 2 + tonumber(ARGV[at + 1])
+  local result = before[tag] or is_full and string.sub(tag, 1, 1) == '+' and 'OOM'
+  if not result then
+    local is_done, outcome = pcall(run, at + 2, stop)
+    result = is_done and outcome or number ~= '' and tostring(outcome) or error(outcome)
   end
-  results[#results + 1] = result or false -- nil would end the list
-  at = last + 1
+  if tag ~= '' then kept[#kept + 1] = {tag, result} end
+  results[#results + 1], at = result, stop
 end
+if number ~= '' then redis.call('SET', done, cmsgpack.pack(kept), 'EX', 3600) end
 return results
 """
 

@@ -1,19 +1,35 @@
-"""`Session`: what one process has at a Redis server: its calls, its inbox, and its presence."""
+"""`Session`: what one process has at a Redis server: its calls, its inbox, and its presence.
+
+There are two connections, one for calls and one that waits for the inbox. If one fails or is
+silent, both are replaced, so both lead to the same server, and that is checked first.
+
+The calls that wait go to the server as one batch, which is one run of the script. Only one batch is
+under way. So the server need keep the results of only one, for the case that the reply is lost; and
+no call overtakes one that the server has refused. A pipeline of scripts cannot promise either.
+
+A batch without a number costs the server no command of its own, and fails as a whole. Then it is
+sent again with a number: a call fails alone, and a server without memory refuses only the calls
+that add messages. If a batch fails even so, the server is of no use: the connections are replaced.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import re
 from collections import deque
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
 
+from effactor.errors import ServerFull
 from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, to_bytes
 from effactor_interpreters.brokers.redis.inbox import BEATS, Presence, ProcessInbox
-from effactor_interpreters.brokers.redis.script import FORMAT, SCRIPT, SHA
+from effactor_interpreters.brokers.redis.script import COMMANDS, FORMAT, SCRIPT, SHA
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from effactor_interpreters.brokers.redis.client import Client
 
@@ -32,7 +48,8 @@ _LONGEST_PAUSE: Final = 2.0
 class _Call(NamedTuple):
     """A call of the script, and the arguments of `Session.call` that outlast its sending."""
 
-    command: tuple[Any, ...]
+    tag: bytes  # its number if it takes effect once, after "+" if it adds a message; or empty
+    parts: list[bytes]
     read: Callable[[Any], Any]
     future: asyncio.Future[Any]
     is_volatile: bool
@@ -62,12 +79,15 @@ class Session:
         self.presence: Final = Presence(patience)
         self._connect = connect
         self._queued: deque[_Call] = deque()
-        self._sent: deque[_Call] = deque()
-        self._number = 0  # of the last call that must not take effect twice
+        self._sent: list[_Call] = []  # the batch that is under way
+        self._number = 0  # of the last call or batch that has one
         self._more: asyncio.Event  # of the event loop that it is used in
         self._tasks: list[asyncio.Task[None]] = []
         self._started: asyncio.Future[None] | None = None
-        self._is_lost = False  # whether the log says so already
+        self._lost = ""  # why there is no connection, as the log has said last
+        self._next_beat = 0.0
+        self._beats_left: dict[Client, int] = {}  # until each connection counts as silent
+        self._first_beats = 3  # for a first reply. It grows, so the largest message gets its time
 
     # ------------------------------------------------------------ calls
 
@@ -80,6 +100,7 @@ class Session:
         self,
         *commands: tuple[Any, ...],
         once: bool = False,
+        adds: bool = False,
         volatile: bool = False,
         urgent: bool = False,
         read: Callable[[Any], Any] = list,
@@ -88,32 +109,30 @@ class Session:
 
         Args:
             once: Whether they must not take effect a second time if the connection is lost before
-                their results come. Then there may be none: the list is empty.
+                their results come. Then the results are those of the first time.
+            adds: Whether they add a new message. They take effect once, and fail with `ServerFull`
+                if the server has no memory. All other calls work then, so that it can be drained.
             volatile: Whether they are not sent again if the server has forgotten this process, and
-                so perhaps that they took effect. Then the list is empty, too.
+                so perhaps that they took effect. Then the list may be empty.
 
         Raises:
             UnicodeEncodeError: If a text is none that can be sent.
         """
         _ = self._begin()
-        number = ""
-        if once:
-            self._number += 1
-            number = str(self._number)
-        parts: list[Any] = ["EVALSHA", SHA, "0", self.prefix, self.process, number]
+        self._number += 1
+        tag = b"+%d" % self._number if adds else b"%d" % self._number if once else b""
+        parts: list[bytes] = []
         for command in commands:
             parts += (b"%d" % len(command), *map(to_bytes, command))
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         add = self._queued.appendleft if urgent else self._queued.append
-        add(_Call(tuple(parts), read, future, volatile))
+        add(_Call(tag, parts, read, future, volatile))
         self._more.set()
         return future
 
-    def send(
-        self, *commands: tuple[Any, ...], once: bool = False, read: Callable[[Any], Any] = list
-    ) -> None:
+    def send(self, *commands: tuple[Any, ...], **options: Any) -> None:
         """Do as `call` does, without waiting for the reply. An error of the server is logged."""
-        self.call(*commands, once=once, read=read).add_done_callback(self._log_failure)
+        self.call(*commands, **options).add_done_callback(self._log_failure)
 
     def _log_failure(self, result: asyncio.Future[Any]) -> None:
         if not result.cancelled() and isinstance(error := result.exception(), CommandFailed):
@@ -124,7 +143,7 @@ class Session:
 
         Raises:
             ConnectionError: If there is no server.
-            PermissionError: If it refuses the credentials.
+            PermissionError: If it refuses the credentials or a command, or is no primary.
         """
         await asyncio.shield(self._begin())
         await self.call(("EXISTS", self.prefix))  # and so all that was called before
@@ -145,7 +164,7 @@ class Session:
             self._more = asyncio.Event()
             self.presence.end()  # of an event loop that is closed
             self._started.add_done_callback(_retrieved)
-            self._tasks = [asyncio.create_task(self._talk(), name=f"calls to {self.address}")]
+            self._tasks = [asyncio.create_task(self._stay(), name=f"at {self.address}")]
             self._new_inbox()  # before all calls: without it, others take this process for gone
         return self._started
 
@@ -154,8 +173,10 @@ class Session:
         if self._started is None:
             return
         if self._started.done() and self._started.exception() is None:
-            last = self.call(("DEL", self.inbox.key, f"{self.prefix}done:{self.process}"))
-            await asyncio.wait([last], timeout=CONNECTING)
+            with suppress(OSError):
+                async with asyncio.timeout(CONNECTING):
+                    await self.call()  # first: the results that are kept may be needed until then
+                    await self.call(("DEL", self.inbox.key, f"{self.prefix}done:{self.process}"))
         await self._end(ConnectionError(f"the connection to Redis at {self.address} is closed"))
 
     async def _end(self, error: Exception) -> None:
@@ -164,7 +185,7 @@ class Session:
         self.presence.end()
         for task in tasks:
             task.cancel()
-        for _, _, future, _ in (*self._sent, *self._queued):
+        for _, _, _, future, _ in (*self._sent, *self._queued):
             if not future.done():
                 future.set_exception(error)
                 _retrieved(future)
@@ -173,138 +194,200 @@ class Session:
         if tasks:
             await asyncio.wait(tasks)
 
-    # ------------------------------------------------------------ the connection for calls
+    # ------------------------------------------------------------ the connections
 
-    async def _talk(self) -> None:
-        """Send calls and take their results, over one connection after the other."""
-        pause = _SHORTEST_PAUSE
+    async def _stay(self) -> None:
+        """Stay connected, over one pair of connections after the other."""
+        clock, pause, hurry = asyncio.get_running_loop().time, _SHORTEST_PAUSE, CONNECTING
         while True:
-            client = self._connect()
-            writing: asyncio.Task[None] | None = None
+            calls, entries, began = self._connect(), self._connect(), clock()
             try:
-                async with asyncio.timeout(CONNECTING):
-                    await client.connect()
-                    await self._greet(client)
-                pause = _SHORTEST_PAUSE
-                writing = asyncio.create_task(self._write(client), name=f"to {self.address}")
-                self._more.set()
-                await self._repeat(self._read, client)
+                # While the lease can be saved, tries are short, and follow each other closely.
+                async with asyncio.timeout(hurry if self.presence.is_valid else CONNECTING):
+                    await calls.connect()
+                    await entries.connect()
+                    await self._greet(calls)
+                pause, hurry = _SHORTEST_PAUSE, self.patience / 10 + 2 * (clock() - began)
+                await self._use(calls, entries)
             except Exception as caught:
                 error = caught
             finally:
-                if writing is not None:
-                    writing.cancel()
-                await client.close()
-                if writing is not None:
-                    await asyncio.wait([writing])
+                await calls.close()
+                await entries.close()
             if not await self._goes_on(error):
                 return
-            await asyncio.sleep(pause)
+            await asyncio.sleep(min(pause, self.patience / 40) if self.presence.is_valid else pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     async def _greet(self, client: Client) -> None:
-        """Load the script, and let all calls be sent that have no result yet."""
+        """Check the server, load the script, and learn whether the inbox is still there."""
         key, sent = f"{self.prefix}format", asyncio.get_running_loop().time()
-        await client.send(
-            [
-                ("SCRIPT", "LOAD", SCRIPT),
-                ("SET", key, FORMAT, "NX"),
-                ("GET", key),
-                ("PEXPIRE", self.inbox.key, self._milliseconds),
-            ]
-        )
-        loaded, _, found, is_there = [await client.receive() for _ in range(4)]
-        if isinstance(loaded, CommandFailed):
-            raise PermissionError(f"Redis at {self.address} does not allow scripts: {loaded}")
-        if found != b"%d" % FORMAT:
+        check = "", len(COMMANDS) + 2, len(COMMANDS) + 1, "refused", *COMMANDS
+        commands = [
+            ("INFO",),
+            ("SET", key, FORMAT, "NX"),  # which a server without memory may refuse
+            ("SCRIPT", "LOAD", SCRIPT),
+            ("GET", key),
+            ("PEXPIRE", self.inbox.key, self._milliseconds),
+            ("EVALSHA", SHA, 0, self.prefix, self.process, "", *check),
+        ]
+        await client.send(commands)
+        info, _, *replies = [await client.receive() for _ in commands]
+        self._check_server(info, replies)
+        if self._lost:
+            _log.warning("connected to Redis at %s again", self.address)
+            self._lost = ""
+        self.presence.extend(sent)
+        assert self._started is not None
+        if not self._started.done():
+            self._started.set_result(None)
+            self._next_beat = sent + self.patience / BEATS
+            return
+        if not replies[2]:
+            later, self._queued = self._queued, deque()
+            self._renew()
+            again = [call._replace(parts=[]) if call.is_volatile else call for call in self._sent]
+            self._sent, self._queued = [*self._queued, *again], later
+        # Who waits for an entry that another server has not got is woken by a later one.
+        self.send(("send", self.process, "begin", ""))
+        for reconnected in self.reconnections:
+            reconnected()
+
+    def _check_server(self, info: Any, replies: list[Any]) -> None:
+        """Raise a `PermissionError` if the server is of no use. Managed servers refuse CONFIG."""
+        about = dict(re.findall(rb"(\w+):(\S+)", info)) if isinstance(info, bytes) else {}
+        _, found, _, checked = replies
+        refusal = next((each for each in replies if isinstance(each, CommandFailed)), None)
+        if about.get(b"cluster_enabled") == b"1":
+            raise PermissionError("it is a node of a cluster; use a server without cluster mode")
+        if about.get(b"role") == b"slave":
+            raise PermissionError("it is a replica; use the address of the primary, or a Sentinel")
+        if refusal or checked[0][0]:
+            what = refusal or f"the user lacks {b' '.join(checked[0][0]).decode()}"
+            raise PermissionError(
+                f"it refuses a command: {what}; use a primary of Redis 7 or later, and a user with "
+                f"the ACL rules ~{self.prefix}* +info +{' +'.join(COMMANDS)}"
+            )
+        if found not in {None, b"%d" % FORMAT}:
             raise PermissionError(
                 f"the server has data of another version of effactor, in format {found.decode()}, "
                 f"not {FORMAT}; use the same version in all processes, or another prefix, as in "
                 "RedisBroker(..., prefix=...)"
             )
-        if self._is_lost:
-            _log.warning("connected to Redis at %s again", self.address)
-            self._is_lost = False
-        self.presence.extend(sent)
-        assert self._started is not None
-        if not self._started.done():
-            self._started.set_result(None)
-            self._tasks.append(asyncio.create_task(self._listen(), name=f"from {self.address}"))
-            self._tasks.append(asyncio.create_task(self._stay(), name=f"at {self.address}"))
-            return
-        calls: list[_Call] = []
-        for call in self._sent:
-            if is_there or not call.is_volatile:
-                calls.append(call)
-            else:
-                _end_call(call, [])
-        calls += self._queued
-        self._sent.clear()
-        self._queued.clear()
-        if not is_there:
-            self._renew()
-        self._queued += calls
-        for reconnected in self.reconnections:
-            reconnected()
+        policy = about.get(b"maxmemory_policy", b"unknown, as INFO does not tell it").decode()
+        if policy != "noeviction":
+            text = (
+                "the maxmemory-policy of Redis at %s is %s; set it to noeviction, or a full server "
+                "may delete messages, and a virtual actor may run twice"
+            )
+            _log.warning(text, self.address, policy)
 
     async def _goes_on(self, error: Exception) -> bool:
-        """Log that the connection is lost; or fail all calls, if another one would not help."""
+        """Log that the connection is lost; or fail all calls, if there has never been one."""
         assert self._started is not None
         why = str(error) or "no response"
-        if not self._started.done() or not isinstance(error, OSError):
+        fault = None if isinstance(error, OSError) else error  # its traceback helps
+        if not self._started.done():
             kind = PermissionError if isinstance(error, PermissionError) else ConnectionError
             failed = kind(f"cannot connect to Redis at {self.address}: {why}")
-            if not isinstance(error, OSError):
-                failed.__cause__ = error  # a fault of the program: its traceback helps
-            if not self._started.done():
-                self._started.set_exception(failed)
+            failed.__cause__ = fault
+            self._started.set_exception(failed)
             await self._end(failed)
             return False
-        if not self._is_lost:
-            self._is_lost = True
+        if not self._lost or (why != self._lost and (fault or isinstance(error, PermissionError))):
+            self._lost = why
             text = "the connection to Redis at %s is lost; connecting again: %s"
-            _log.warning(text, self.address, why)
+            _log.warning(text, self.address, why, exc_info=fault)
         return True
 
-    async def _write(self, client: Client) -> None:
-        while True:
-            await self._more.wait()
-            self._more.clear()
-            while self._queued:
-                commands: list[tuple[Any, ...]] = []
-                size = 0
-                while self._queued and len(commands) < _AT_ONCE and size < _AT_ONCE_BYTES:
-                    call = self._queued.popleft()
-                    self._sent.append(call)  # before: the connection may be lost meanwhile
-                    commands.append(call.command)
-                    size += sum(map(len, call.command))
-                try:
-                    await client.send(commands)
-                except OSError:
-                    return  # `_read` hears of it, too
-
-    async def _repeat(self, read: Callable[[Client], Awaitable[None]], client: Client) -> NoReturn:
-        """Read again and again. `_stay` and the limit of `XREAD` make sure that a reply comes.
-
-        Raises:
-            TimeoutError: If none comes for longer than the patience.
-        """
-        clock, due = asyncio.get_running_loop().time, 0.0
-        async with asyncio.timeout(None) as limit:
+    async def _use(self, calls: Client, entries: Client) -> NoReturn:
+        """Use two connections until one of them fails, and give signs of life."""
+        self._beats_left = dict.fromkeys((calls, entries), self._first_beats)
+        tasks = [
+            asyncio.create_task(self._talk(calls), name=f"to {self.address}"),
+            asyncio.create_task(self._listen(entries), name=f"from {self.address}"),
+        ]
+        try:
             while True:
-                if clock() >= due:  # not each time, which costs more than the rest
-                    due = clock() + self.patience / 10
-                    limit.reschedule(due + self.patience)
-                await read(client)
+                left = self._next_beat - asyncio.get_running_loop().time()
+                failed, _ = await asyncio.wait(tasks, timeout=left, return_when="FIRST_COMPLETED")
+                for task in failed:
+                    task.result()
+                self._beat()
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _read(self, client: Client) -> None:
-        result = await client.receive()
-        _end_call(self._sent.popleft(), result)
+    def _beat(self) -> None:
+        """Let the server know that this process is there, and forget what was received.
+
+        Silence is counted in beats, not in seconds: after a blocked event loop, replies are here.
+        """
+        for client in self._beats_left:
+            self._beats_left[client] -= 1
+            if not self._beats_left[client]:
+                self._first_beats += 1
+                raise TimeoutError
+        now = asyncio.get_running_loop().time()
+        self._next_beat = now + self.patience / BEATS
+        for beat in list(self.beats):
+            beat()
+        is_heard = "PEXPIRE", self.inbox.key, self._milliseconds
+        forget = "XTRIM", self.inbox.key, "MINID", self.inbox.last
+        self.send(is_heard, forget, urgent=True, read=partial(self._was_heard, now))
+
+    def _was_heard(self, sent: float, results: list[Any]) -> None:
+        self.presence.extend(sent)
+        if not results[0]:
+            self._renew()
+
+    async def _talk(self, client: Client) -> NoReturn:
+        """Send one batch of calls after the other, and take their results."""
+        has_failed = False
+        while True:
+            while not (self._sent or self._queued):
+                self._more.clear()
+                await self._more.wait()
+            if not self._sent:
+                size = 0
+                while self._queued and len(self._sent) < _AT_ONCE and size < _AT_ONCE_BYTES:
+                    self._sent.append(self._queued.popleft())
+                    size += sum(map(len, self._sent[-1].parts))
+            self._number += 1
+            number = self._number if has_failed or any(call.tag for call in self._sent) else ""
+            command = ["EVALSHA", SHA, 0, self.prefix, self.process, number]
+            for call in self._sent:
+                command += (call.tag, len(call.parts), *call.parts)
+            await client.send([tuple(command)])
+            results = await client.receive()
+            self._beats_left[client] = 2  # the one that is sent next, and the one that misses it
+            has_failed = isinstance(results, CommandFailed)
+            if not has_failed:
+                calls, self._sent = self._sent, []
+                for call, result in zip(calls, results, strict=True):
+                    self._end_call(call, result)
+                if refused := next(filter(_is_refusal, results), None):
+                    raise CommandFailed(refused.decode())  # the next connection says what to do
+                await asyncio.sleep(0)  # the next calls of those who have waited go together, too
+            elif number:
+                raise results
+
+    def _end_call(self, call: _Call, result: Any) -> None:
+        if call.future.done():
+            return  # the caller does not wait any more
+        try:
+            if isinstance(result, bytes):
+                text = result.decode(errors="replace")
+                raise ServerFull(self.address) if text == "OOM" else CommandFailed(text)
+            call.future.set_result(call.read(result))
+        except Exception as error:
+            call.future.set_exception(error)
 
     # ------------------------------------------------------------ the inbox
 
     def _new_inbox(self) -> None:
-        self.send(self.inbox.begin(), ("PEXPIRE", self.inbox.key, self._milliseconds))
+        self.send(self.inbox.begin(), ("PEXPIRE", self.inbox.key, self._milliseconds), urgent=True)
         for renewed in self.renewals:
             renewed()
 
@@ -321,58 +404,21 @@ class Session:
     def _milliseconds(self) -> int:
         return round(1000 * self.patience)
 
-    async def _stay(self) -> None:
-        """Let the server know that this process is there, and forget what was received."""
-        while True:
-            await asyncio.sleep(self.patience / BEATS)
-            for beat in list(self.beats):
-                beat()
-            is_heard = "PEXPIRE", self.inbox.key, self._milliseconds
-            sent = asyncio.get_running_loop().time()
-            try:
-                is_there, _ = await self.call(
-                    is_heard, ("XTRIM", self.inbox.key, "MINID", self.inbox.last), urgent=True
-                )
-            except CommandFailed as error:
-                _log.error("Redis at %s returned an error: %s", self.address, error)
-                continue
-            self.presence.extend(sent)
-            if not is_there:
-                self._renew()
-
-    async def _listen(self) -> None:
+    async def _listen(self, client: Client) -> NoReturn:
         """Receive the entries of the inbox."""
         while True:
-            client = self._connect()
-            try:
-                async with asyncio.timeout(CONNECTING):
-                    await client.connect()
-                await self._repeat(self._receive, client)
-            except (OSError, TimeoutError):
-                pass
-            finally:
-                await client.close()
-            await asyncio.sleep(_SHORTEST_PAUSE)
-            await self.call()  # which waits until the server is there
-
-    async def _receive(self, client: Client) -> None:
-        await self.inbox.receive(client, self._milliseconds // BEATS)
-        # Replies are sent before the next read, because somebody waits for them: the handlers run
-        # in the next turn of the event loop, and `_write` in the turn after it.
-        await asyncio.sleep(0)
-        if self._queued:
+            await self.inbox.receive(client, self._milliseconds // BEATS)
+            self._beats_left[client] = 3  # the next reply may take a whole beat
+            # Replies are sent before the next read, because somebody waits for them: the handlers
+            # run in the next turn of the event loop, and `_talk` in the turn after it.
             await asyncio.sleep(0)
+            if self._queued:
+                await asyncio.sleep(0)
 
 
-def _end_call(call: _Call, result: Any) -> None:
-    if call.future.done():
-        return  # the caller does not wait any more
-    try:
-        if isinstance(result, CommandFailed):
-            raise result
-        call.future.set_result(call.read(result))
-    except Exception as error:
-        call.future.set_exception(error)
+def _is_refusal(result: Any) -> bool:
+    """Tell whether the user may not do a command, in the words of Redis 7.0 or of later ones."""
+    return isinstance(result, bytes) and (b"can't run this" in result or b"to run the" in result)
 
 
 def _retrieved(future: asyncio.Future[Any]) -> None:
