@@ -277,7 +277,7 @@ def crash_sweep(
     return _Verdict(True, runs, token is None, None, None, strategy=SWEEP, seed=seed)
 
 
-def _out_of_fuel(world: SimulatedWorld, stepper: Any, fiber: Any) -> bool:
+def _out_of_fuel(world: SimulatedWorld, stepper: _Stepper, fiber: Any) -> bool:
     """Raise `Livelock` in a program that loops without a step."""
     world.refuel("/run")
     return super(_Stepper, stepper).out_of_fuel(fiber)
