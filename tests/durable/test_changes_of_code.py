@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from dataclasses import make_dataclass
+from functools import partial
 from typing import Any
 
 import pytest
@@ -56,8 +57,16 @@ def mail(*fields: Any) -> Program[bool]:
         (version(), version(two=gather([late(3, 9), late(2, 1)]))),
         (version(), version(rest=free_sleep(2 * DAY).then(call(4)))),
         (version(mail()), version(mail(("cc", str, "")))),
+        (version(), version(free_call(partial(str, 1)))),
     ],
-    ids=["log and timeout", "outer timeout", "swapped branches", "steps not reached", "new field"],
+    ids=[
+        "log and timeout",
+        "outer timeout",
+        "swapped branches",
+        "steps not reached",
+        "new field",
+        "partial",
+    ],
 )
 @simulated
 async def test_a_safe_change(before: Any, after: Any) -> None:

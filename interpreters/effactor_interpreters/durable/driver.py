@@ -150,16 +150,21 @@ class Driver:
     def _start_steps(self, machine: Machine) -> None:
         self._withdraw(machine.withdrawn)
         machine.withdrawn.clear()
+        # A finaliser must not overtake the step that it undoes. All new steps wait for one future:
+        # if each waited for each withdrawn step, cancelling a wide run would take minutes.
+        ended = (
+            asyncio.gather(*self._withdrawn, return_exceptions=True) if self._withdrawn else None
+        )
         for key, request in machine.new.items():
             name = f"{self._run}/{machine.seed[:8]}/{key}"
-            task = asyncio.create_task(self._perform(name, request.operation))
+            task = asyncio.create_task(self._perform(name, request.operation, ended))
             self._tasks[key] = task
             task.add_done_callback(partial(self._done, key, request))
         machine.new.clear()
 
-    async def _perform(self, key: str, operation: Any) -> str:
-        if self._withdrawn:  # a finaliser must not overtake the step that it undoes
-            await asyncio.wait(self._withdrawn)
+    async def _perform(self, key: str, operation: Any, after: asyncio.Future[Any] | None) -> str:
+        if after is not None:
+            await asyncio.wait([after])
         try:
             return await self._performer.perform(key, operation)
         except UnknownClassError as error:
@@ -237,11 +242,11 @@ class Driver:
         error = error_of(outcome)
         reason = error_text(error) if state == "failed" else ""
         end = Event(self._journal.now(), "end", state, reason, body)
-        await self._stored(partial(self._journal.end, self._run, machine.position, end))
+        last = await self._stored(partial(self._journal.end, self._run, machine.position, end))
         if state == "failed" and not self.waiters:
             raised = error if isinstance(outcome, Died) else None
             LOG.error("the run %s has failed: %s", run, reason, exc_info=raised)
-        if unread := [event.what for event in machine.unread() if event.kind == "signal"]:
+        if unread := [event.what for event in machine.unread() + last if event.kind == "signal"]:
             LOG.warning("the run %s has ended without receiving %s", run, quoted(unread))
         return body
 

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.durable.programs import Call
     from effactor_interpreters.runtime.virtual.registry import Actors
+    from effactor_interpreters.storage.database import Database
 
 A = TypeVar("A")
 
@@ -91,8 +92,7 @@ class Durable:
         self._programs = Programs("Durable", programs, self._values)
         performer = Performer(system, {} if handlers is None else handlers, self._values)
         self._database = inner.database("Durable", "where", where)
-        given = inner.store if store is None else inner.database("Durable", "store", store)
-        self._store = given or self._database
+        self._given = None if store is None else inner.database("Durable", "store", store)
         register(system, "Durable", actors)
         self._journal = Journal(self._database, inner.world.now)
         self._parts = Parts(inner, self._journal, self._programs, performer)
@@ -100,6 +100,11 @@ class Durable:
         self._drivers: dict[str, Driver] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._exits: AsyncExitStack | None = None  # while it is entered
+
+    @property
+    def _store(self) -> Database:
+        # Not fixed in the constructor: a second `Durable` would move the actors of an open one.
+        return self._given or self._system.store or self._database
 
     # ------------------------------------------------------------ runs
 
@@ -242,6 +247,7 @@ class Durable:
         if self._exits is not None:
             raise RuntimeError("Durable: it is open already; enter it once")
         self._system.bind()
+        await self._suspend()  # what remains if leaving was cancelled
         async with AsyncExitStack() as exits:
             await self._lock(exits)
             exits.callback(setattr, self._system, "store", self._system.store)

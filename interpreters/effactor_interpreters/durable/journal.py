@@ -122,13 +122,13 @@ class Journal:
 
         return await self.database.transact(write)
 
-    async def end(self, run: str, position: int, end: Event) -> None:
-        """Store the last event of a run."""
-        await self.database.transact(lambda db: self._end(db, run, position, end))
+    async def end(self, run: str, position: int, end: Event) -> list[Event]:
+        """Store the last event of a run, after those of the inbox; return them all."""
+        return await self.database.transact(lambda db: self._end(db, run, position, end))
 
-    def _end(self, db: Connection, run: str, position: int, end: Event) -> None:
-        self._insert(db, run, position, [*_take_inbox(db, run), end])
+    def _end(self, db: Connection, run: str, position: int, end: Event) -> list[Event]:
         db.execute("UPDATE runs SET state = ?, note = ? WHERE id = ?", [end.key, end.what, run])
+        return self._insert(db, run, position, [*_take_inbox(db, run), end])
 
     def _insert(self, db: Connection, run: str, position: int, events: list[Event]) -> list[Event]:
         if events:
@@ -176,7 +176,8 @@ class Journal:
             is_stuck = self._status(db, run).state == "stuck"
             if is_stuck:
                 end = Event(self.now(), "end", "cancelled", "", body)
-                self._end(db, run, len(_events(db, run)), end)
+                sql = "SELECT max(n) + 1 FROM events WHERE run = ?"  # a damaged log may have gaps
+                self._end(db, run, db.execute(sql, [run]).fetchone()[0] or 0, end)
             return is_stuck
 
         return await self.database.transact(write)

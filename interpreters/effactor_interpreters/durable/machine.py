@@ -27,6 +27,7 @@ from effactor.errors import NoInterpreter, RunStuck, Undecodable
 from effactor.programs import _environment as environment
 from effactor.programs._durability import Signal, current_key
 from effactor.programs._effects import Perform
+from effactor.programs._exits import Succeeded
 from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.topics._operations import Publish, Subscribers
@@ -58,12 +59,19 @@ def _name(function: Any) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
 
 
+def _arguments(call: Any) -> object:
+    function, args, kwargs = call.function, list(call.args), call.kwargs
+    while isinstance(function, partial):
+        function, args, kwargs = function.func, [*function.args, *args], function.keywords | kwargs
+    return [args, kwargs]
+
+
 # For each kind of step: its name, given the function that names classes; and its arguments.
 _STEPS: Final[dict[type[Any], Callable[[Any, Callable[[Any], str]], tuple[str, object]]]] = {
     Ask: lambda op, name: (f"ask {op.ref.path} {name(type(op.message))}", op.message),
     Tell: lambda op, name: (f"tell {op.ref.path} {name(type(op.message))}", op.message),
     AskEphemeral: lambda op, _: (f"ask a new {_name(op.actor)}", op.message),
-    environment.Call: lambda op, _: (f"call {_name(op.function)}", [list(op.args), op.kwargs]),
+    environment.Call: lambda op, _: (f"call {_name(op.function)}", _arguments(op)),
     Perform: lambda op, name: (f"perform {name(type(op.effect))}", op.effect),
     Publish: lambda op, _: (f"publish {op.topic.name}", op.message),
     Subscribers: lambda op, _: (f"subscribers of {op.topic.name}", None),
@@ -168,15 +176,12 @@ class Machine(Contents):
                 "restore the code, and put the change behind a new parameter with a default"
             )
             return
-        equals = self._open.get(name, {})
-        if event.kind == "timer" and key not in equals:
+        equals, is_timer = self._open.get(name, {}), event.kind == "timer"
+        if is_timer and key not in equals:
             key = next(iter(equals), key)  # equal timers are due together: any of them will do
         if key in equals:  # or it has lost a race
-            request = self._forget(name, key)
-            if event.kind == "timer":
-                request.answer()
-            else:
-                request.settle(self._values.loads_exit(event.body))
+            outcome = Succeeded(None) if is_timer else self._values.loads_exit(event.body)
+            self._forget(name, key).settle(outcome)
 
     def _deliver(self, signal: str) -> None:
         name, signals = f"signal {signal}", self._received[signal]

@@ -13,7 +13,7 @@ from effactor._arguments import check_callable, check_type
 from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
 from effactor.actors._virtual import ROOT
-from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, UnhandledEffect
+from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, Undecodable, UnhandledEffect
 from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
@@ -37,7 +37,7 @@ PAUSE: Final = 1.0
 
 
 class UnknownClassError(Exception):
-    """The class of a virtual actor is missing in `actors`: a fault of the code, not an outcome."""
+    """The class of an actor, or of what it has stored, is missing: a fault, not an outcome."""
 
 
 @final
@@ -68,6 +68,8 @@ class Performer:
             cause = error.cause if isinstance(error, HandlerFailed) else None
             if error is not None and self._lacks_class(operation):
                 raise UnknownClassError(error)
+            if isinstance(cause, Undecodable) and cause.type_name == "stored value":
+                raise UnknownClassError(cause)  # the state or the reply of a persistent actor
             if not isinstance(cause, StoreFailed):
                 return self._values.dumps_exit(
                     _told(key, error) if type(operation) is Tell else outcome
