@@ -311,9 +311,8 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         Returns:
             A future, for example for `asyncio.gather` or `asyncio.wait`.
         """
-        if options is None:
-            return self._binding.ask_nowait(message, timeout)
-        arguments.check_options("ask_nowait", options)
+        if options is not None:
+            arguments.check_options("ask_nowait", options)
         return self._binding.ask_nowait(message, timeout, options)
 
     def tell_threadsafe(self, message: M_contra, *, options: SendOptions | None = None) -> None:

@@ -3,8 +3,7 @@
 from typing import TYPE_CHECKING
 
 from effactor._lazy import public_names
-from effactor.agents._agent import AgentActor
-from effactor.agents._card import AgentCard
+from effactor.agents._agent import AgentActor, AgentCard
 from effactor.agents._events import StreamEvent, StreamItem, StreamResult, TaskEvent
 from effactor.agents._models import ChatMessage, LanguageModel, ModelAgent
 from effactor.agents._task import Assignment, Task, TaskResult, TaskStatus

@@ -1,18 +1,21 @@
-"""`AgentActor`: the base class of agents."""
+"""`AgentActor`, the base class of agents, and the `AgentCard` that describes one."""
 
 from __future__ import annotations
 
+import typing
+from dataclasses import dataclass, replace
 from functools import partial
 from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import seconds
+from effactor._arguments import check_type, seconds
+from effactor._quoting import quoted
+from effactor._type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.agents._card import AgentCard, check_card, completed, types_of
 from effactor.agents._events import CURRENT, Span, StreamResult, outlet_of
 from effactor.agents._task import Assignment, Out, Task, TaskResult
 from effactor.programs._environment import free_call
@@ -25,6 +28,46 @@ if TYPE_CHECKING:
     from effactor.agents._events import Followed, TaskEventType
     from effactor.programs._program import Program
     from effactor.schedules._schedule import Schedule
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class AgentCard:
+    """The description of an agent: `card = AgentCard("search", skills=("web",))` in its class.
+
+    Attributes:
+        name: The name; empty for the name of the class.
+        description: What the agent does, for people and language models.
+        skills: The skills.
+        input_type: The type of the input, the first argument of `AgentActor[...]`.
+        output_type: The type of the output, the second argument.
+    """
+
+    name: str = ""
+    description: str = ""
+    skills: tuple[str, ...] = ()
+    input_type: Any = Any
+    output_type: Any = Any
+
+    def __post_init__(self) -> None:
+        """Take any sequence of skills, but no text."""
+        skills: Any = self.skills
+        if isinstance(skills, str) or not all(isinstance(skill, str) for skill in skills):
+            raise TypeError(f"AgentCard: skills must be a tuple of strings, got {quoted(skills)}")
+        object.__setattr__(self, "skills", tuple(skills))
+
+
+def types_of(agent: type[Any], base: type[Any]) -> tuple[Any, Any]:
+    """Find the types of the input and the output of an agent.
+
+    Returns:
+        Both; `Any` for what is not said, and for what is written as a text that names nothing.
+    """
+    unknown = (typing.TypeVar, typing.ForwardRef, str)
+    found = arguments_of(agent, base) or (Any, Any)
+    takes, answers = (Any if isinstance(each, unknown) else each for each in found)
+    return takes, answers
+
 
 In = TypeVar("In")
 
@@ -71,7 +114,9 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
                 iscoroutinefunction(work) or isasyncgenfunction(work) or isgeneratorfunction(work)
             )
         if "card" in said:
-            check_card(cls.__qualname__, said["card"])
+            card = said["card"]
+            hint = f"; write card = AgentCard({quoted(card)})" if isinstance(card, str) else ""
+            check_type(cls.__qualname__, "card", card, AgentCard, "an AgentCard", hint)
         # Either may be a property, which says something else of each agent.
         limit, retries = said.get("time_limit"), said.get("retries")
         if not hasattr(limit, "__get__"):
@@ -215,7 +260,15 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
         Returns:
             A card without gaps.
         """
-        return completed(cls.card, cls, types_of(cls, AgentActor))
+        card = cls.card
+        takes, answers = types_of(cls, AgentActor)
+        return replace(
+            card,
+            name=card.name or cls.__name__,
+            description=card.description or (cls.__doc__ or "").partition("\n")[0],
+            input_type=takes if card.input_type is Any else card.input_type,
+            output_type=answers if card.output_type is Any else card.output_type,
+        )
 
 
 def check_agent(where: str, agent: Any) -> None:

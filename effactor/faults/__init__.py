@@ -11,8 +11,8 @@ from effactor.faults._budget import (
     eventually_heals,
     minority_of,
 )
-from effactor.faults._fault import Fault
-from effactor.faults._plan import (
+from effactor.faults._fault import (
+    Fault,
     buggify,
     clock,
     crash,

@@ -16,8 +16,7 @@ from typing_extensions import override
 import effactor._type_hints as type_hints
 import effactor.flow._nodes as nodes
 from effactor._type_hints import union
-from effactor.agents._agent import AgentActor
-from effactor.agents._card import types_of
+from effactor.agents._agent import AgentActor, types_of
 from effactor.flow._arguments import a_flow, is_flow
 from effactor.flow._chains import as_read, before, inner_first, numbered
 from effactor.flow._nodes import Continue, Done

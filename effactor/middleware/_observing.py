@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import count
+from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.actors._middleware import Middleware
 from effactor.errors import AskFailed, MessageDropped, Unhandled
@@ -48,7 +48,9 @@ class LoggingMiddleware(Middleware):
         self, logger: logging.Logger | str = "effactor.actor", *, level: int | str = logging.INFO
     ) -> None:
         """Refuse what is no logger or no level."""
-        self._logger: logging.Logger = _logger(logger)
+        expected = "a logging.Logger or its name"
+        check_type("LoggingMiddleware", "logger", logger, logging.Logger | str, expected)
+        self._logger = logging.getLogger(logger) if isinstance(logger, str) else logger
         self._level: int = _level(level)
 
     @override
@@ -116,16 +118,6 @@ class LoggingMiddleware(Middleware):
     async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
         """Log that the actor restarts."""
         self._logger.warning("%s restarts after %s", ref.path, quoted(error))
-
-
-def _logger(given: Any) -> logging.Logger:
-    if isinstance(given, logging.Logger):
-        return given
-    if isinstance(given, str):
-        return logging.getLogger(given)
-    raise TypeError(
-        f"LoggingMiddleware: logger must be a logging.Logger or its name, got {quoted(given)}"
-    )
 
 
 def _level(given: Any) -> int:

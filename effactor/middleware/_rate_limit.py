@@ -44,7 +44,11 @@ class RateLimitMiddleware(Middleware):
     def __init__(
         self, rate: float, burst: int = 1, on_excess: Excess = "wait", *, shared: bool = False
     ) -> None:
-        _check(rate, burst, on_excess)
+        where = "RateLimitMiddleware"
+        number(where, "rate", rate, kind="number of messages a second", above=True)
+        count(where, "burst", burst)
+        check_choice(where, "on_excess", on_excess, get_args(Excess))
+
         self._interval: float = 1 / rate
         self._slack: float = (burst - 1) / rate
         self._words: str = f"{rate:g} messages a second, bursts of {burst}"
@@ -84,10 +88,3 @@ class RateLimitMiddleware(Middleware):
     async def on_stopped(self, ref: ActorRef[Any]) -> None:
         """Forget the actor's bucket."""
         self._due.pop(ref, None)
-
-
-def _check(rate: Any, burst: Any, on_excess: Any) -> None:
-    where = "RateLimitMiddleware"
-    number(where, "rate", rate, kind="number of messages a second", above=True)
-    count(where, "burst", burst)
-    check_choice(where, "on_excess", on_excess, get_args(Excess))

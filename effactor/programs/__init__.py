@@ -8,7 +8,6 @@ retries are in `effactor.schedules`, and queues and semaphores in `effactor.coor
 from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, pure
 
 # isort: split
-from effactor.programs._at_least import at_least
 from effactor.programs._catch import catch
 from effactor.programs._conversions import from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
@@ -50,7 +49,6 @@ from effactor.programs._lifecycle import (
 )
 from effactor.programs._operation import Operation
 from effactor.programs._parallel import Quorum, gather, never, traverse
-from effactor.programs._race import first_success, race
 from effactor.programs._replies import AskStream, Replies, free_ask_stream
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries import every
@@ -68,7 +66,7 @@ from effactor.programs._sending import (
     unstash_all,
 )
 from effactor.programs._services import Needs, provide, service
-from effactor.programs._zip import zip_
+from effactor.programs._variadic import at_least, first_success, race, zip_
 
 Free = Program
 

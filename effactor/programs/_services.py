@@ -8,6 +8,7 @@ type error.
 from __future__ import annotations
 
 import inspect
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, overload
 
 from typing_extensions import TypeIs, TypeVar, override
@@ -24,6 +25,7 @@ S_co = TypeVar("S_co", covariant=True)
 S_contra = TypeVar("S_contra", contravariant=True)
 
 
+@dataclass(unsafe_hash=True, repr=False)
 class Needs(Effect[Any], Generic[S_contra]):
     """The effect of a program that needs a service of class `S`.
 
@@ -34,32 +36,15 @@ class Needs(Effect[Any], Generic[S_contra]):
         service: The class.
     """
 
-    __slots__ = ("service",)
-
-    def __init__(self, service: type[Any]) -> None:
-        self.service: type[Any] = service
+    service: type[Any]
 
     def __needs__(self, service: S_contra) -> None:
         """Carry the type for the checkers; never called."""
         raise NotImplementedError
 
     @override
-    def __eq__(self, other: object) -> bool:
-        if not is_need(other):
-            return NotImplemented
-        return self.service is other.service
-
-    @override
-    def __hash__(self) -> int:
-        return hash((Needs, self.service))
-
-    @override
     def __repr__(self) -> str:
         return f"Needs({self.service.__name__})"
-
-    @override
-    def __reduce__(self) -> tuple[Any, ...]:
-        return Needs, (self.service,)
 
     @override
     def __unhandled__(self) -> str:

@@ -7,7 +7,7 @@ from typing import Any
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from effactor.coordination._queue_rules import Entry, QueueRules
+from effactor.coordination._queue import Entry, QueueRules
 
 Job = tuple[float, int]  # priority and number: what is taken first is smallest
 

@@ -48,7 +48,7 @@ from effactor.actors import VirtualId
 from effactor.errors import ActorNotFound, AskFailed, Livelock, MissingAnswer
 from effactor.interpreters import dry_run
 from effactor.traces import TraceRecord, digest
-from effactor_interpreters.dry_run import recorder
+from effactor_interpreters.dry_run import interpreter
 
 
 @dataclass(frozen=True)
@@ -333,7 +333,7 @@ def test_a_loop_without_operations_ends(monkeypatch: pytest.MonkeyPatch) -> None
         while True:
             yield from pure(1)
 
-    monkeypatch.setattr(recorder, "IDLE", 100_000)
+    monkeypatch.setattr(interpreter, "IDLE", 100_000)
     with pytest.raises(Livelock) as caught:
         dry_run(spinning())
     assert caught.value.busiest == ("/spinning#1",)
@@ -350,7 +350,7 @@ def test_a_program_that_thinks_between_operations_is_no_loop(
             yield from free_sleep(1)
         return 1
 
-    monkeypatch.setattr(recorder, "IDLE", 50_000)
+    monkeypatch.setattr(interpreter, "IDLE", 50_000)
     assert dry_run(thinking()).outcome == Succeeded(1)
 
 

@@ -1,32 +1,52 @@
-"""`LocalAgentEngine`: agents by type and key, as actors of a system."""
+"""`LocalAgentEngine`: agents by type and key, as actors of a system, and their messages."""
 
 from __future__ import annotations
 
-from asyncio import sleep
-from functools import partial
-from typing import TYPE_CHECKING, Any
+from asyncio import CancelledError, sleep
+from collections.abc import Sequence
+from functools import lru_cache, partial
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import TypeVar
 
+from effactor._quoting import error_text, quoted
+from effactor.actors._envelope import SendOptions
 from effactor.actors._stopping import When
-from effactor.compat.autogen._actors import Actors, Agents
+from effactor.compat.autogen._actors import Actors, Agents, settle
 from effactor.compat.autogen._agents import Agent
-from effactor.compat.autogen._ids import AgentId, AgentMetadata, AgentType
-from effactor.compat.autogen._messages import Messages, settle
+from effactor.compat.autogen._contexts import CancellationToken, Delivery, MessageContext
+from effactor.compat.autogen._ids import (
+    AgentId,
+    AgentMetadata,
+    AgentType,
+    MessageChannel,
+    recipients,
+)
 from effactor.compat.autogen._observer import Observer
+from effactor.errors import ActorStopped, AskCancelled
+from effactor_interpreters.runtime.messages.dead_letters import CLOSED
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping
 
     from opentelemetry.trace import TracerProvider
 
     from effactor.actors._middleware import Middleware
     from effactor.actors._stopping import ShutdownMode
+    from effactor.compat.autogen._ids import Subscription
+    from effactor.compat.autogen._observer import MessageSerializer
+
+
+_CHANNELS: Final = 1024
+"""Channels whose recipients are remembered."""
+
 
 A = TypeVar("A", bound=Agent)
 
 
-class LocalAgentEngine(Messages):
+class LocalAgentEngine:
     """Runs agents on the current event loop, or in a simulation.
 
     An agent is created when it gets its first message. Its handlers can overlap: another handler
@@ -52,9 +72,189 @@ class LocalAgentEngine(Messages):
         idle_seconds: float | None = None,
         middlewares: Sequence[Middleware] = (),
     ) -> None:
-        observer = Observer(tracer_provider, ignores_errors=ignore_unhandled_exceptions)
-        agents = Agents(self)
-        super().__init__(agents, Actors(agents, observer, idle_seconds, middlewares), observer)
+        self._observer = Observer(tracer_provider, ignores_errors=ignore_unhandled_exceptions)
+        self._agents = Agents(self)
+        self._actors = Actors(self._agents, self._observer, idle_seconds, middlewares)
+        self._turns = self._actors.turns
+        self._runs = False
+        self._name = ""  # begins the ids of messages: to draw each would take longer than to send
+        self._numbers = count(1)
+        self._subscribe({})
+
+    # ------------------------------------------------------------ messages
+
+    async def send_message(
+        self,
+        message: Any,
+        recipient: AgentId,
+        *,
+        sender: AgentId | None = None,
+        cancellation_token: CancellationToken | None = None,
+        message_id: str | None = None,
+    ) -> Any:
+        """Send a message to one agent, and wait for the reply.
+
+        Args:
+            message: The message.
+            recipient: The id of the receiver.
+            sender: The sending agent; None outside of agents.
+            cancellation_token: Cancels the message while it waits, or its handler while it runs.
+            message_id: Id of the message; None for a new id.
+
+        Returns:
+            The result of the handler. Exceptions of the handler or of the agent's builder are
+            raised.
+
+        Raises:
+            LookupError: If the type of the agent is not registered.
+            CancelledError: If the token was cancelled.
+            ActorStopped: If the engine stops before the handler starts, or is closed.
+        """
+        if not isinstance(recipient, AgentId):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(f"send_message: recipient must be an AgentId, got {quoted(recipient)}")
+        self._agents.check("send_message", recipient.type)
+        delivery = self._delivery(message, None, sender, cancellation_token, message_id)
+        if self._observer.is_wanted:
+            return await self._observer.sent(recipient, delivery, self._send)
+        return await self._send(recipient, delivery)
+
+    async def _send(self, recipient: AgentId, delivery: Delivery) -> Any:
+        steps = not self._runs
+        if steps:
+            await self._turns.wait(delivery.context.cancellation_token, self._actors.system.log)
+        try:
+            reply = await self._actors.find(recipient).ask(delivery, options=delivery.options)
+        except AskCancelled as error:
+            raise CancelledError(str(error)) from error
+        if steps and not self._runs:  # the reply is a message, too
+            await self._turns.wait(delivery.context.cancellation_token, self._actors.system.log)
+        return reply
+
+    async def publish_message(
+        self,
+        message: Any,
+        message_channel: MessageChannel,
+        *,
+        sender: AgentId | None = None,
+        cancellation_token: CancellationToken | None = None,
+        message_id: str | None = None,
+    ) -> None:
+        """Publish a message, without waiting for its handlers.
+
+        Each subscribed agent receives it once, except the sender. If one agent fails, the others
+        still receive the message. The arguments are those of `send_message`.
+        """
+        if not isinstance(message_channel, MessageChannel):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(
+                "publish_message: message_channel must be a MessageChannel such as "
+                f"DefaultTopicId(), got {quoted(message_channel)}"
+            )
+        delivery = self._delivery(message, message_channel, sender, cancellation_token, message_id)
+        if self._observer.is_wanted:
+            self._observer.published(delivery, self._publish)
+        else:
+            self._publish(delivery)
+        system = self._actors.system
+        if system.told >= MANY_TOLD:
+            await system.let_others_run()  # what only publishes would hold the event loop
+
+    def _publish(self, delivery: Delivery) -> None:
+        """Bring a message to its subscribers, or let it wait for the start."""
+        tell = partial(self._observer.told, self._tell) if delivery.is_observed else self._tell
+        if self._runs:
+            tell(delivery)
+        else:
+            self._turns.put(partial(tell, delivery))
+
+    def _tell(self, delivery: Delivery) -> None:
+        context, options, find = delivery.context, delivery.options, self._actors.find
+        agents = self._recipients(context.message_channel)
+        system = self._actors.system
+        for agent_id in agents:
+            if agent_id != context.sender:
+                try:
+                    find(agent_id).tell_nowait(delivery, options)
+                except ActorStopped as error:  # the engine stops, and builds no agents any more
+                    system.dead_letter(delivery, f"/{system.name}/{agent_id}", str(error), CLOSED)
+        system.told += len(agents)
+
+    def _delivery(
+        self,
+        message: Any,
+        channel: MessageChannel | None,
+        sender: AgentId | None,
+        token: CancellationToken | None,
+        message_id: str | None,
+    ) -> Delivery:
+        if message_id is None:
+            if not self._name:
+                self._name = self._actors.system.world.identity()
+            message_id = f"{self._name}-{next(self._numbers)}"
+        options = None if token is None else SendOptions(cancellation=token)
+        token = token or CancellationToken()
+        context = MessageContext(sender, channel, channel is None, token, message_id)
+        return Delivery(message, context, options)
+
+    @property
+    def unprocessed_messages_count(self) -> int:
+        """Number of waiting messages."""
+        return len(self._turns) + self._actors.waiting
+
+    # ------------------------------------------------------------ subscriptions, the log
+
+    def _subscribe(self, subscriptions: dict[str, Subscription]) -> None:
+        self._subscriptions = subscriptions
+        self._failed = set[str]()  # ids of those whose errors were logged
+        self._recipients = lru_cache(_CHANNELS)(self._find_recipients)
+
+    def _find_recipients(self, channel: MessageChannel) -> tuple[AgentId, ...]:
+        subscriptions = self._subscriptions.values()
+        check = partial(self._agents.check, "publish_message")
+        found, failed = recipients(subscriptions, channel, check)
+        for name, error in failed.items():
+            if name not in self._failed:
+                text = error_text(error)
+                self._actors.system.log.error("the subscription %r is ignored: %s", name, text)
+        self._failed |= failed.keys()
+        return found
+
+    async def subscribe(self, subscription: Subscription) -> None:
+        """Add a subscription.
+
+        Its agents can be registered later. If the subscription leads to no agent or raises an
+        exception, it is ignored, and this is logged once.
+
+        Raises:
+            ValueError: If there is already a subscription with this id.
+        """
+        if not isinstance(getattr(subscription, "id", None), str):
+            raise TypeError(
+                "subscribe: subscription must be one such as TopicSubscription(topic, agent_type), "
+                f"got {quoted(subscription)}"
+            )
+        if subscription.id in self._subscriptions:
+            raise ValueError(f"subscribe: the subscription {subscription.id!r} already exists")
+        self._subscribe(self._subscriptions | {subscription.id: subscription})
+
+    async def unsubscribe(self, id: str) -> None:  # noqa: A002 - the name that AutoGen has for it
+        """Remove a subscription by its id.
+
+        Raises:
+            LookupError: If there is no such subscription.
+        """
+        if id not in self._subscriptions:
+            raise LookupError(f"unsubscribe: there is no subscription {quoted(id)}")
+        self._subscribe({name: each for name, each in self._subscriptions.items() if name != id})
+
+    def register_msg_serializer(
+        self, serializer: MessageSerializer[Any] | Sequence[MessageSerializer[Any]]
+    ) -> None:
+        """Register a serializer, which writes messages of a class to the log.
+
+        Raises:
+            ValueError: If the class already has another serializer.
+        """
+        self._observer.register(serializer if isinstance(serializer, Sequence) else [serializer])
 
     # ------------------------------------------------------------ agents
 

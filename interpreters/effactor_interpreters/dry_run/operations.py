@@ -61,7 +61,7 @@ from effactor_interpreters.fibers.timeouts import Sleeping
 if TYPE_CHECKING:
     from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers
-    from effactor_interpreters.dry_run.recorder import Recorder
+    from effactor_interpreters.dry_run.interpreter import Recorder
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._deferred import DeferredRules
     from effactor.coordination._handle import Handle, WaitQueue
-    from effactor.coordination._queue_rules import Entry, QueueRules
+    from effactor.coordination._queue import Entry, QueueRules
     from effactor.coordination._semaphore import SemaphoreRules
     from effactor.programs._durability import Signal
     from effactor_interpreters.fibers.fiber import Fiber

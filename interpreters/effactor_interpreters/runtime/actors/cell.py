@@ -109,7 +109,6 @@ from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterator
-    from concurrent.futures import Future
     from contextvars import Context
 
     from effactor.actors._actor import Actor
@@ -120,7 +119,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.context.context import CellContext
     from effactor_interpreters.runtime.messages.replies import Link, Reply
-    from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
 
@@ -342,23 +340,13 @@ class Cell(TaskProtocol, FiberOwner):
             return None
         return driver.waiting.link()
 
-    def ask_stream(
-        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
-    ) -> ReplyStream:
-        """Send a message, and take the replies one by one."""
-        return ask_stream(self, message, timeout, ahead, options)
+    ask_stream = ask_stream
 
     # ------------------------------------------------------------ from other threads
 
-    def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message from any thread."""
-        tell_from_thread(self, message, options)
+    tell_threadsafe = tell_from_thread
 
-    def ask_threadsafe(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Future[Any]:
-        """Send a message from another thread."""
-        return ask_from_thread(self, message, timeout, options)
+    ask_threadsafe = ask_from_thread
 
     # ------------------------------------------------------------ the mailbox
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
 
-def tell_from_thread(cell: Cell, message: Any, options: SendOptions | None) -> None:
+def tell_from_thread(cell: Cell, message: Any, options: SendOptions | None = None) -> None:
     """Tell a message on any thread; it is on its way when the loop has its next turn.
 
     Raises:
@@ -30,7 +30,7 @@ def tell_from_thread(cell: Cell, message: Any, options: SendOptions | None) -> N
 
 
 def ask_from_thread(
-    cell: Cell, message: Any, timeout: float | None, options: SendOptions | None
+    cell: Cell, message: Any, timeout: float | None, options: SendOptions | None = None
 ) -> Future[Any]:
     """Ask on another thread; the future is one for threads, whose `cancel` gives up.
 

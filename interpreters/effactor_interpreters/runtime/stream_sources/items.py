@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from asyncio import wait
 from functools import partial
 from typing import TYPE_CHECKING, Any, final
 
@@ -12,6 +11,7 @@ from effactor.programs._do import Do, program
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, no_event
 from effactor_interpreters.runtime.messages.replies import settle
+from effactor_interpreters.runtime.stream_sources.sources import cancelled
 from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class Items(Iterated[Any]):
                 self._here = await pump.more()
         except BaseException:
             # Close it now: a stored exception may keep the loop alive.
-            await pump.close()
+            await cancelled(pump.task)
             raise
         raise StopAsyncIteration
 
@@ -58,7 +58,7 @@ class Items(Iterated[Any]):
     async def aclose(self) -> None:
         """Close the stream, and wait until its finalisers have run."""
         self._here = None
-        await self._pump.close()
+        await cancelled(self._pump.task)
 
     @override
     def _forgotten(self) -> None:
@@ -126,11 +126,3 @@ class _Pump:
             given.set_result(None)
         else:
             given.set_exception(error)
-
-    async def close(self) -> None:
-        """Leave the stream."""
-        task = self.task
-        if task is None or task.done():
-            return
-        task.cancel()
-        await wait({task})

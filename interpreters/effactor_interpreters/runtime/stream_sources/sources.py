@@ -50,9 +50,7 @@ class Iteration:
     def leave(self) -> None:
         """Do nothing: the owner of the iterable may continue with it."""
 
-    def taken(self) -> Callable[[], object]:
-        """Return what does nothing: its items need no acknowledgement."""
-        return unacknowledged()
+    taken = staticmethod(unacknowledged)
 
 
 @final
@@ -171,15 +169,16 @@ class Reader:
 
     async def leave(self) -> None:
         """Leave the loop over the iterable, and wait until its finalisers have run."""
-        task = self._task
-        if task is None or task.done():
-            return
+        await cancelled(self._task)
+
+    taken = staticmethod(unacknowledged)
+
+
+async def cancelled(task: Task[None] | None) -> None:
+    """Cancel a task, if there is one, and wait for its end."""
+    if task is not None and not task.done():
         task.cancel()
         await wait({task})
-
-    def taken(self) -> Callable[[], object]:
-        """Return what does nothing: its items need no acknowledgement."""
-        return unacknowledged()
 
 
 @coroutine

@@ -1,4 +1,4 @@
-"""The consumer's end of a streamed reply: `async for item in ref.ask_stream(message)`."""
+"""The consumer's end of a streamed reply: `ref.ask_stream(message)` and `free_ask_stream`."""
 
 from __future__ import annotations
 
@@ -6,12 +6,17 @@ from asyncio import CancelledError, Future
 from dataclasses import dataclass
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
+from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self
 
+from returns.maybe import Nothing, Some
 from typing_extensions import TypeVar, override
 
+from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
+from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
+from effactor_interpreters.runtime.messages.addresses import receiver
+from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.messages.replies import (
     FiberWait,
     Wait,
@@ -21,6 +26,7 @@ from effactor_interpreters.runtime.messages.replies import (
     when_settled,
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.run import Run
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.streamed_replies.stream import Stream
 
@@ -330,3 +336,101 @@ def stream_to(
     asker = system.actor_or_run()
     seconds = patience(system, timeout, "ask_stream")
     return Stream(cell, message, asker, seconds, limit_of(asker), ahead, options)
+
+
+def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
+    """Send the message; the stream ends with the program's scope."""
+    owner = fiber.owner
+    system, ref, message = owner.system, operation.ref, operation.message
+    cell = receiver(system, ref, asked=message)
+    if cell is None:
+        raise OperationFailed(system.nobody(ref, message))
+    timeout = patience(system, operation.time_limit, "free_ask_stream")
+    limit, outer = fiber.time_limit, limit_of(owner)
+    if outer is not None:
+        limit = outer if limit is None else min(limit, outer)
+    stream = Stream(cell, message, owner, timeout, limit, operation.credits, operation.options)
+    replies: Replies[Any, Any] = Replies(ref, message, stream)
+    finalizers, close = fiber.its_scope().finalizers, CloseReplies(replies)
+    finalizers.append(close)
+
+    def ended() -> None:
+        # A program that goes on for ever may open any number of streams.
+        for index, finalizer in enumerate(finalizers):
+            if finalizer is close:
+                del finalizers[index]
+                break
+
+    stream.at_end.append(ended)
+    stream.send()
+    return replies
+
+
+class _FiberItemWait(FiberWait):
+    """What a fiber waits for until the next item is there."""
+
+    __slots__ = ("_stream",)
+
+    def __init__(self, stream: Stream, fiber: Fiber, target: Cell, message: Any) -> None:
+        super().__init__(fiber, target, message)
+        self._stream = stream
+
+    @override
+    def set_result(self, value: Any) -> None:
+        """Resume the fiber with the item."""
+        fiber = self._take()
+        if fiber is None:
+            return
+        try:
+            item = _next(self._stream)
+        except OperationFailed as failed:
+            fiber.resume_failed(failed.error)
+        else:
+            fiber.resume(item)
+
+    @override
+    def link(self) -> Link | None:
+        """Return the ask without whose reply the program can never go on, if it is one."""
+        return None if self._stream.is_coming else super().link()
+
+
+def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> Any:
+    """Return the next item, or wait for it."""
+    stream: Stream = operation.replies.stream
+    stream.taken_by(_taker(fiber))
+    if stream.items or stream.is_over:
+        return _next(stream)
+    next_item(stream, Asker(fiber.owner.system, fiber), partial(_FiberItemWait, stream))
+    return SUSPENDED
+
+
+def _next(stream: Stream) -> Any:
+    if stream.items:
+        return Some(stream.take())
+    stream.end()
+    error = stream.error
+    if error is None:
+        return Nothing
+    if stream.handler_raised:
+        error = as_failure(stream.cell, stream.envelope.message, error)
+    raise OperationFailed(error)
+
+
+def _taker(fiber: Fiber) -> Any:
+    owner = fiber.owner
+    if fiber.parent is not None:
+        return None
+    return outsider(owner.system, owner) if isinstance(owner, Run) else owner
+
+
+def _close_replies(operation: CloseReplies, _fiber: Fiber) -> None:
+    """Leave a stream."""
+    operation.replies.stream.close()
+
+
+STREAMING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    AskStream: _ask,
+    NextReply: _next_reply,
+    CloseReplies: _close_replies,
+}
+"""What the operations of streams do."""

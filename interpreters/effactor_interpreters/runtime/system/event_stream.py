@@ -8,6 +8,7 @@ import itertools
 from asyncio import CancelledError
 from collections import deque
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import ref
 
@@ -29,6 +30,7 @@ _ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
 _OF_MESSAGES: Final = frozenset(events.MessageEvent.__subclasses__())
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class EventListener:
     """A listener for events. As a context manager, it ends the subscription.
 
@@ -38,18 +40,10 @@ class EventListener:
         ended: Whether the subscription has ended.
     """
 
-    __slots__ = ("_events", "ended", "kinds", "listener")
-
-    def __init__(
-        self,
-        subscribed: Events,
-        listener: Callable[[Any], object],
-        kinds: frozenset[type[events.SystemEvent]],
-    ) -> None:
-        self._events = subscribed
-        self.listener: Callable[[Any], object] = listener
-        self.kinds: frozenset[type[events.SystemEvent]] = kinds
-        self.ended: bool = False
+    _events: Events
+    listener: Callable[[Any], object]
+    kinds: frozenset[type[events.SystemEvent]]
+    ended: bool = False
 
     def cancel(self) -> None:
         """End the subscription. A second call does nothing."""

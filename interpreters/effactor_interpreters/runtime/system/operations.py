@@ -36,7 +36,8 @@ from effactor_interpreters.runtime.messages.addresses import known_cell, receive
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.streamed_replies.operations import STREAMING
+from effactor_interpreters.runtime.stream_sources.sources import SOURCES
+from effactor_interpreters.runtime.streamed_replies.consumer import STREAMING
 from effactor_interpreters.runtime.system import snapshots
 from effactor_interpreters.runtime.topics.subscriptions import TOPICS
 
@@ -254,6 +255,7 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **termination.WATCHING,
     **timers.SCHEDULING,
     **STREAMING,
+    **SOURCES,
     **TOPICS,
 }
 """What each operation does in an actor system; the same for all systems."""

@@ -1,0 +1,462 @@
+"""`zip_`, `race`, `first_success` and `at_least`: concurrent programs as separate arguments."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Never, overload
+
+from effactor._arguments import count
+from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip, check_programs
+from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
+
+if TYPE_CHECKING:
+    from effactor.errors import BranchesFailed
+    from effactor.programs._program import Program
+
+
+# For each number of programs up to five there are four overloads: see `race`.
+@overload
+def zip_(p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
+@overload
+def zip_(p: Program[A1], q: Program[A2], /) -> Program[tuple[A1, A2]]: ...
+@overload
+def zip_(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], /
+) -> Program[tuple[A1, A2], E1 | E2]: ...
+@overload
+def zip_(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
+) -> Program[tuple[A1, A2], Never, F1 | F2]: ...
+@overload
+def zip_(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
+) -> Program[tuple[A1, A2], E1 | E2, F1 | F2]: ...
+@overload
+def zip_(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[tuple[A1, A2, A3]]: ...
+@overload
+def zip_(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
+) -> Program[tuple[A1, A2, A3], E1 | E2 | E3]: ...
+@overload
+def zip_(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
+) -> Program[tuple[A1, A2, A3], Never, F1 | F2 | F3]: ...
+@overload
+def zip_(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
+) -> Program[tuple[A1, A2, A3], E1 | E2 | E3, F1 | F2 | F3]: ...
+@overload
+def zip_(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
+) -> Program[tuple[A1, A2, A3, A4]]: ...
+@overload
+def zip_(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
+) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4]: ...
+@overload
+def zip_(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    /,
+) -> Program[tuple[A1, A2, A3, A4], Never, F1 | F2 | F3 | F4]: ...
+@overload
+def zip_(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    /,
+) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
+@overload
+def zip_(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
+) -> Program[tuple[A1, A2, A3, A4, A5]]: ...
+@overload
+def zip_(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    t: Program[A5, E5],
+    /,
+) -> Program[tuple[A1, A2, A3, A4, A5], E1 | E2 | E3 | E4 | E5]: ...
+@overload
+def zip_(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    t: Program[A5, Never, F5],
+    /,
+) -> Program[tuple[A1, A2, A3, A4, A5], Never, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def zip_(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    t: Program[A5, E5, F5],
+    /,
+) -> Program[tuple[A1, A2, A3, A4, A5], E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def zip_(*programs: Program[A1, E1, F1]) -> Program[tuple[A1, ...], E1, F1]: ...
+def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any]:
+    """Run programs concurrently and return the tuple of their results.
+
+    Args:
+        programs: The programs. They start in this order.
+
+    Returns:
+        A program that returns the tuple. At the first failure or defect, it interrupts the other
+        programs, waits for their end, and ends with this failure or defect. To run programs one
+        after another, use a do-block. Type checkers infer the exact types of up to five programs.
+        For more programs, nest the calls: `zip_(zip_(p, q, r), zip_(s, t, u))`.
+    """
+    check_programs("zip_", programs)
+    return Zip(programs)
+
+
+# For each number of programs up to five there are four overloads: with and without
+# failures, with and without effects. They write `Never` where there are none, because
+# pyright infers Unknown for a union in which all are `Never`. Programs with neither match
+# all four, and the first counts. Each program has type variables of its own, because mypy
+# joins those of `*programs` to a common base; it does so for six programs and more.
+@overload
+def race(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], /
+) -> Program[A1 | A2, E1 | E2]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
+) -> Program[A1 | A2, Never, F1 | F2]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
+) -> Program[A1 | A2, E1 | E2, F1 | F2]: ...
+@overload
+def race(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[A1 | A2 | A3]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
+) -> Program[A1 | A2 | A3, E1 | E2 | E3]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
+) -> Program[A1 | A2 | A3, Never, F1 | F2 | F3]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
+) -> Program[A1 | A2 | A3, E1 | E2 | E3, F1 | F2 | F3]: ...
+@overload
+def race(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
+) -> Program[A1 | A2 | A3 | A4]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
+) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, Never, F1 | F2 | F3 | F4]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
+@overload
+def race(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
+) -> Program[A1 | A2 | A3 | A4 | A5]: ...
+@overload
+def race(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    t: Program[A5, E5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
+@overload
+def race(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    t: Program[A5, Never, F5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def race(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    t: Program[A5, E5, F5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def race(*programs: Program[A1, E1, F1]) -> Program[A1, E1, F1]: ...
+def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
+    """Run programs concurrently and return the first result or failure.
+
+    Args:
+        programs: The programs. They start in this order. If one ends without waiting, the programs
+            after it do not start.
+
+    Returns:
+        A program that ends with the result, failure or defect of the program that ended first. It
+        first interrupts the others and waits for their end. To ignore failures, use
+        `first_success`.
+    """
+    check_programs("race", programs)
+    return Race(programs)
+
+
+# For each number of programs up to five there are four overloads: see `race`.
+@overload
+def first_success(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2, BranchesFailed[Never]]: ...
+@overload
+def first_success(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], /
+) -> Program[A1 | A2, BranchesFailed[E1 | E2]]: ...
+@overload
+def first_success(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
+) -> Program[A1 | A2, BranchesFailed[Never], F1 | F2]: ...
+@overload
+def first_success(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
+) -> Program[A1 | A2, BranchesFailed[E1 | E2], F1 | F2]: ...
+@overload
+def first_success(
+    p: Program[A1], q: Program[A2], r: Program[A3], /
+) -> Program[A1 | A2 | A3, BranchesFailed[Never]]: ...
+@overload
+def first_success(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
+) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3]]: ...
+@overload
+def first_success(
+    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
+) -> Program[A1 | A2 | A3, BranchesFailed[Never], F1 | F2 | F3]: ...
+@overload
+def first_success(
+    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
+) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
+@overload
+def first_success(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
+) -> Program[A1 | A2 | A3 | A4, BranchesFailed[Never]]: ...
+@overload
+def first_success(  # type: ignore[overload-overlap]
+    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
+) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4]]: ...
+@overload
+def first_success(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, BranchesFailed[Never], F1 | F2 | F3 | F4]: ...
+@overload
+def first_success(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    /,
+) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4], F1 | F2 | F3 | F4]: ...
+@overload
+def first_success(
+    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
+) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
+@overload
+def first_success(  # type: ignore[overload-overlap]
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    t: Program[A5, E5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5]]: ...
+@overload
+def first_success(
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    t: Program[A5, Never, F5],
+    /,
+) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never], F1 | F2 | F3 | F4 | F5]: ...
+@overload
+def first_success(
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    t: Program[A5, E5, F5],
+    /,
+) -> Program[
+    A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
+]: ...
+@overload
+def first_success(*programs: Program[A1, E1, F1]) -> Program[A1, BranchesFailed[E1], F1]: ...
+def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFailed[Any], Any]:
+    """Run programs concurrently and return the first successful result.
+
+    Args:
+        programs: The programs.
+
+    Returns:
+        A program that returns the first successful result. It first interrupts the other programs
+        and waits for their end. It fails with `BranchesFailed` when all programs have failed. If a
+        program raises a defect, the others are interrupted at once and the whole program raises the
+        defect.
+    """
+    check_programs("first_success", programs)
+    return FirstSuccess(programs)
+
+
+# For each number of programs up to five there are four overloads: see `race`.
+@overload
+def at_least(
+    needed: int, p: Program[A1], q: Program[A2], /
+) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never]]: ...
+@overload
+def at_least(  # type: ignore[overload-overlap]
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], /
+) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2]]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
+) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never], F1 | F2]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
+) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2], F1 | F2]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], /
+) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never]]: ...
+@overload
+def at_least(  # type: ignore[overload-overlap]
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
+) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3]]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
+) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never], F1 | F2 | F3]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
+) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
+) -> Program[Quorum[A1 | A2 | A3 | A4, Never], BranchesFailed[Never]]: ...
+@overload
+def at_least(  # type: ignore[overload-overlap]
+    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
+) -> Program[Quorum[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4], BranchesFailed[E1 | E2 | E3 | E4]]: ...
+@overload
+def at_least(
+    needed: int,
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    /,
+) -> Program[Quorum[A1 | A2 | A3 | A4, Never], BranchesFailed[Never], F1 | F2 | F3 | F4]: ...
+@overload
+def at_least(
+    needed: int,
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    /,
+) -> Program[
+    Quorum[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4],
+    BranchesFailed[E1 | E2 | E3 | E4],
+    F1 | F2 | F3 | F4,
+]: ...
+@overload
+def at_least(
+    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
+) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
+@overload
+def at_least(  # type: ignore[overload-overlap]
+    needed: int,
+    p: Program[A1, E1],
+    q: Program[A2, E2],
+    r: Program[A3, E3],
+    s: Program[A4, E4],
+    t: Program[A5, E5],
+    /,
+) -> Program[
+    Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5], BranchesFailed[E1 | E2 | E3 | E4 | E5]
+]: ...
+@overload
+def at_least(
+    needed: int,
+    p: Program[A1, Never, F1],
+    q: Program[A2, Never, F2],
+    r: Program[A3, Never, F3],
+    s: Program[A4, Never, F4],
+    t: Program[A5, Never, F5],
+    /,
+) -> Program[
+    Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never], F1 | F2 | F3 | F4 | F5
+]: ...
+@overload
+def at_least(
+    needed: int,
+    p: Program[A1, E1, F1],
+    q: Program[A2, E2, F2],
+    r: Program[A3, E3, F3],
+    s: Program[A4, E4, F4],
+    t: Program[A5, E5, F5],
+    /,
+) -> Program[
+    Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5],
+    BranchesFailed[E1 | E2 | E3 | E4 | E5],
+    F1 | F2 | F3 | F4 | F5,
+]: ...
+@overload
+def at_least(
+    needed: int, /, *programs: Program[A1, E1, F1]
+) -> Program[Quorum[A1, E1], BranchesFailed[E1], F1]: ...
+def at_least(
+    needed: int, /, *programs: Program[Any, Any, Any]
+) -> Program[Quorum[Any, Any], BranchesFailed[Any], Any]:
+    """Run programs concurrently until a given number of them have succeeded.
+
+    Args:
+        needed: The number of programs that must succeed, at least 1.
+        programs: The programs.
+
+    Returns:
+        A program that returns a `Quorum` when *needed* programs have succeeded. It first interrupts
+        the other programs and waits for their end. It fails with `BranchesFailed` when too many
+        programs have failed. If a program raises a defect, the others are interrupted at once and
+        the whole program raises the defect.
+
+    Raises:
+        TypeError: If *needed* is not an integer, there is no program, or one is something else.
+        ValueError: If *needed* is less than 1, or more than there are programs.
+    """
+    check_programs("at_least", programs)
+    count("at_least", "needed", needed, most=len(programs), hint="; write at_least(2, p, q, r)")
+    return AtLeast(needed, programs)
