@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator  # noqa: TC003
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 import click
 
@@ -22,11 +22,11 @@ from effactor.cli._targets import load, load_module
 from effactor.errors import EffactorError
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.interpreter import Durable
-from effactor_interpreters.durable.journal import status_of
+from effactor_interpreters.durable.journal import State
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.storage.values import shown
 
-_STATES: Final = click.Choice(["running", "stuck", "succeeded", "failed", "cancelled"])
+_STATES: Final = click.Choice(get_args(State))
 _FORMATS: Final = click.Choice(["text", "mermaid", "html", "json"])
 _INBOX: Final = "SELECT at, kind, key, what, body FROM inbox WHERE run = ? ORDER BY n"
 _UNITS: Final = {"": 1, "s": 1, "m": 60, "h": 3_600, "d": 86_400, "w": 604_800}
@@ -69,13 +69,12 @@ def _print(data: object, *lines: str, as_json: bool) -> None:
 
 @runs.command("list", params=[*_OF_FILE])
 @click.option("--state", type=_STATES, help="List only the runs in this state.")
-def list_runs(file: Path, state: str | None, *, as_json: bool) -> None:
+def list_runs(file: Path, state: State | None, *, as_json: bool) -> None:
     """List the runs, the oldest first.
 
     A line has the time of the last event, the state, the id and the program of a run.
     """
-    sql = "SELECT * FROM runs WHERE state = coalesce(?, state) ORDER BY rowid"
-    found = [*map(status_of, _using(file, lambda it: it._journal.read(sql, state)))]
+    found = _using(file, lambda it: it.runs(state))
     lines = [f"{s.changed:%F %T}  {s.state:9}  {s.id:20}  {s.program}" for s in found]
     _print([dict(fields(s) or ()) for s in found], *lines or ["no runs"], as_json=as_json)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from contextlib import closing
+from contextlib import closing, suppress
 from inspect import unwrap
 from typing import TYPE_CHECKING, Any
 
@@ -23,9 +23,9 @@ from effactor import (
     pure,
     virtual,
 )
-from effactor.errors import StoreFailed, Unencodable
+from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
-from effactor_interpreters.durable import driver, interpreter, performer
+from effactor_interpreters.durable import driver, interpreter
 from effactor_interpreters.storage import database
 
 if TYPE_CHECKING:
@@ -68,6 +68,7 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.cancel("9"), LookupError, "no run with the id '9'"),
     (lambda d: d.status("8"), LookupError, "'8'; start it first"),
     (signal_too_late, LookupError, "'7' has ended"),
+    (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
     (lambda d: d.prune(-1), ValueError, "older_than must be"),
     (lambda d: d.__aenter__(), RuntimeError, "open already"),
 ]
@@ -118,7 +119,6 @@ def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(database, "PATIENCE", 0.01)
     monkeypatch.setattr(interpreter, "_POLL", 0.005)
     monkeypatch.setattr(driver, "PAUSE", 0.005)
-    monkeypatch.setattr(performer, "PAUSE", 0.005)
     return tmp_path / "shop.db"
 
 
@@ -198,16 +198,51 @@ async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -
 
 
 @pytest.mark.parametrize("send", [free_ask, free_tell])
-async def test_a_step_waits_for_the_store_of_its_actor(
-    file: Path, send: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_a_step_waits_for_the_store_of_its_actor(file: Path, send: Any) -> None:
     book, store = virtual(Book, "b"), file.with_name("actors.db")
     main = as_main(send(book, Note("a")).then(free_ask(book, Note("b"))))
     async with process(main, path=file, store=store) as durable:
         with closing(sqlite3.connect(store, isolation_level=None)) as other:
             other.execute("BEGIN IMMEDIATE")
-            await durable.start(main(), id="r")
-            async with asyncio.timeout(30):
-                while "is tried again" not in caplog.text:  # noqa: ASYNC110
-                    await asyncio.sleep(0.001)
+            with pytest.raises(StoreFailed, match=r"actors\.db cannot be used"):
+                await durable.run(main(), id="r")
         assert await durable.run(main(), id="r") == 2
+
+
+@pytest.mark.parametrize("damage", ["DELETE FROM events", "UPDATE events SET at = 'x'"])
+async def test_a_damaged_journal_makes_its_run_stuck(file: Path, damage: str) -> None:
+    async with process(order, path=file) as durable:
+        await durable.start(order("tea"), id="7")
+    execute(file, damage)
+    async with process(order, path=file) as durable:
+        with pytest.raises(RunStuck, match="its journal is damaged"):
+            await durable.run(order("tea"), id="7")
+        assert [each.id for each in await durable.runs("stuck")] == ["7"]
+
+
+async def test_a_clock_that_was_ahead_delays_no_later_timer(file: Path) -> None:
+    main = as_main(free_signal("go").then(free_sleep(0.001)))
+    async with process(main, path=file) as durable:
+        await durable.start(main(), id="r")
+    execute(file, "UPDATE events SET at = at + 365 * 86400")
+    async with process(main, path=file) as durable, asyncio.timeout(30):
+        await durable.signal("r", "go")
+        await durable.run(main(), id="r")
+
+
+@simulated
+async def test_an_end_by_an_error_counts_as_a_crash_and_an_orderly_one_does_not() -> None:
+    async def starts(*, fails: bool) -> str:
+        for _ in range(11):
+            with suppress(KeyError):
+                async with process(main) as durable:
+                    await durable.start(main(), id="r")
+                    await asyncio.sleep(1)
+                    if fails:
+                        raise KeyError
+        async with outsider() as other:
+            return (await other.status("r")).state
+
+    main = as_main(free_call(asyncio.sleep, DAY))
+    assert await starts(fails=False) == "running"
+    assert await starts(fails=True) == "stuck"

@@ -18,7 +18,7 @@ from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._durability import Again
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor_interpreters.durable.machine import Event, Machine
-from effactor_interpreters.durable.performer import LOG, PAUSE, UnknownClassError, error_of
+from effactor_interpreters.durable.performer import LOG, UnknownClassError, error_of
 from effactor_interpreters.runtime.system.operations import log_line
 
 if TYPE_CHECKING:
@@ -37,6 +37,7 @@ _KILLS: Final = (
     f"its process has ended {_MOST_RESUMES} times without progress of this run, which may be the "
     "cause; mend that, then send the run any signal to try again, or cancel it"
 )
+PAUSE: Final = 1.0  # seconds between attempts to use a store that has failed
 _SLOW: Final = 0.2  # seconds after which a step is written down as what the run waits for
 _EARLY: Final = 1e-5  # the clock has whole microseconds, and sums of floats are not exact
 
@@ -106,7 +107,7 @@ class Driver:
         opened = await (self._stored(opening) if call is None else opening())
         self.call = opened.call, opened.digest
         self._tell()
-        if opened.events[-1].kind == "end":
+        if opened.events and opened.events[-1].kind == "end":
             return opened.events[-1].body
         try:
             if opened.resumes >= _MOST_RESUMES:
@@ -166,7 +167,7 @@ class Driver:
         if after is not None:
             await asyncio.wait([after])
         try:
-            return await self._performer.perform(key, operation)
+            return await self._stored(partial(self._performer.perform, key, operation))
         except UnknownClassError as error:
             raise RunStuck(self._run, str(error)) from None
 

@@ -9,14 +9,14 @@ from contextvars import copy_context
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, final, get_args
 
-from effactor._arguments import check_type, number
+from effactor._arguments import check_choice, check_type, number
 from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.programs._exits import Exit, Interrupted
 from effactor_interpreters.durable.driver import Driver, Parts
-from effactor_interpreters.durable.journal import Journal
+from effactor_interpreters.durable.journal import Journal, State
 from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import LOG, Performer
 from effactor_interpreters.durable.programs import Programs
@@ -56,8 +56,8 @@ class Durable:
 
     Entering with `async with` makes this process the owner of the file's runs, and resumes the
     unfinished ones. It waits for up to 30 seconds for the previous owner to end. Leaving suspends
-    the runs: steps in flight are cancelled, and no finaliser runs. `status`, `signal`, `cancel`,
-    `check` and `prune` also work without entering, from any process.
+    the runs: steps in flight are cancelled, and no finaliser runs. `status`, `runs`, `signal`,
+    `cancel`, `check` and `prune` also work without entering, from any process.
 
     Args:
         system: The actor system that performs the steps.
@@ -173,6 +173,12 @@ class Durable:
             return status
         return replace(status, waits=tuple(driver.machine.waits()))
 
+    async def runs(self, state: State | None = None) -> list[RunStatus]:
+        """Return the status of all runs, or of those in a state such as "stuck"; oldest first."""
+        if state is not None:
+            check_choice("runs", "state", state, get_args(State))
+        return await self._journal.statuses(state)
+
     async def signal(self, id: str, name: str, value: object = None) -> None:  # noqa: A002
         """Store a signal for a run. It waits there for its `free_signal`.
 
@@ -274,14 +280,15 @@ class Durable:
         reason = "another Durable owns its runs; end it, or do not enter this one to send signals"
         raise StoreFailed(database.path, reason)
 
-    async def __aexit__(self, *_error: object) -> None:
+    async def __aexit__(self, kind: object, *_error: object) -> None:
         """Suspend the runs, and let the next process own them."""
         exits, self._exits = self._exits, None
         assert exits is not None
         async with exits:
             await self._suspend()
-            with suppress(StoreFailed):  # then this end counts as a crash
-                await self._journal.suspend()
+            if kind is None:  # an error, such as `sys.exit` in a step, counts as a crash
+                with suppress(StoreFailed):
+                    await self._journal.suspend()
             if self._system.closing:
                 await self._database.close()
 

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import Call
     from effactor_interpreters.storage.database import Database
 
+State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
+
 _UNFINISHED: Final = "state IN ('running', 'stuck')"
 _FIELDS: Final = "at, kind, key, what, body"
 
@@ -51,7 +53,7 @@ class RunStatus:
 
     id: str
     program: str
-    state: Literal["running", "stuck", "succeeded", "failed", "cancelled"]
+    state: State
     started: datetime
     changed: datetime
     waits: tuple[str, ...]
@@ -107,8 +109,8 @@ class Journal:
         def write(db: Connection) -> list[Event]:
             ordered = sorted(_take_inbox(db, run) + events, key=lambda event: event.at)
             # Their time is now: a timeout that follows from one must not begin in the past.
-            now = self.now()
-            return self._insert(db, run, position, [Event(max(now, e.at), *e[1:]) for e in ordered])
+            now = max([self.now(), *(event.at for event in events if event.kind == "timer")])
+            return self._insert(db, run, position, [Event(now, *event[1:]) for event in ordered])
 
         return await self.database.transact(write)
 
@@ -118,7 +120,7 @@ class Journal:
         def write(db: Connection) -> list[Event]:
             db.execute("DELETE FROM events WHERE run = ?", [run])
             start = Event(self.now(), "start", call.name, call.text, call.body)
-            return self._insert(db, run, 0, [start, *unread])
+            return self._insert(db, run, 0, [start, *(Event(start.at, *e[1:]) for e in unread)])
 
         return await self.database.transact(write)
 
@@ -200,11 +202,16 @@ class Journal:
         """Return the status of a run, or raise `LookupError`."""
         return await self.database.transact(lambda db: self._status(db, run), writes=False)
 
+    async def statuses(self, state: str | None) -> list[RunStatus]:
+        """Return the status of each run in a state, or of all; the oldest first."""
+        sql = "SELECT * FROM runs WHERE state = coalesce(?, state) ORDER BY rowid"
+        return [*map(_status_of, await self.read(sql, state))]
+
     def _status(self, db: Connection, run: str) -> RunStatus:
         row = db.execute("SELECT * FROM runs WHERE id = ?", [run]).fetchone()
         if row is None:
             raise self._unknown(run)
-        return status_of(row)
+        return _status_of(row)
 
     def _unknown(self, run: str) -> LookupError:
         return LookupError(
@@ -237,7 +244,7 @@ class Journal:
         return count
 
 
-def status_of(row: tuple[Any, ...]) -> RunStatus:
+def _status_of(row: tuple[Any, ...]) -> RunStatus:
     """Read a row of the table of runs."""
     run, call, _, state, started, changed, _, waits, note = row
     times = datetime.fromtimestamp(started, UTC), datetime.fromtimestamp(changed, UTC)

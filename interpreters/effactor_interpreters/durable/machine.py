@@ -35,7 +35,7 @@ from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.stepping import Stepping
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
     from effactor.coordination._handle import Handle
     from effactor.programs._exits import Exit
@@ -81,7 +81,8 @@ _STEPS: Final[dict[type[Any], Callable[[Any, Callable[[Any], str]], tuple[str, o
 }
 _INSTEAD: Final = (
     "what it returns would not survive a crash; ask a virtual actor, virtual(Class, id), or an "
-    "actor class, free_ask(Class, message), or do this inside a handler or free_call"
+    "actor class, free_ask(Class, message); go through a list with traverse; or do this inside a "
+    "handler or free_call"
 )
 _LISTED: Final = 20
 
@@ -97,7 +98,7 @@ class Machine(Contents):
         self,
         run: str,
         programs: Programs,
-        events: Iterable[Event],
+        events: list[Event],
         log: Callable[[Any], None] | None,
     ) -> None:
         """Replay *events*. *log* performs the operation `Log`; None drops it."""
@@ -112,6 +113,8 @@ class Machine(Contents):
         self._received: defaultdict[str, deque[Event]] = defaultdict(deque)
         self._cancel: list[Event] = []
         self._problem = ""
+        if not events or events[0].kind != "start" or any(type(e.at) is not float for e in events):
+            raise RunStuck(run, "its journal is damaged; restore the file, or cancel it by force")
         start, *rest = events
         self.now = start.at
         try:
@@ -132,8 +135,7 @@ class Machine(Contents):
 
     def feed(self, event: Event) -> None:
         """Let the program go on with the next event of its log."""
-        self.now = max(self.now, event.at)
-        self.position += 1
+        self.now, self.position = event.at, self.position + 1
         self._guarded(self._take, event)
 
     def close(self) -> None:

@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 LOG: Final = logging.getLogger("effactor.durable")
-PAUSE: Final = 1.0
-"""Seconds between attempts to use a store that has failed."""
 
 
 class UnknownClassError(Exception):
@@ -57,29 +55,26 @@ class Performer:
         self._system, self._handlers, self._values = system, dict(handlers), values
 
     async def perform(self, key: str, operation: Any) -> str:
-        """Perform a step. If the system shuts down meanwhile, it is cancelled."""
+        """Perform a step. If the system shuts down meanwhile, it is cancelled.
+
+        Raises:
+            StoreFailed: If a persistent actor could not store; the step is to be performed again.
+        """
         current_key.set(key)
-        system, program, pauses = system_of(self._system), self._program(key, operation).exit(), 0
-        while not system.closing:
-            outcome: Exit[Any, Any] = await self._system.run_free(program)
-            if system.closing:
-                break
-            error = error_of(outcome)
-            cause = error.cause if isinstance(error, HandlerFailed) else None
-            if error is not None and self._lacks_class(operation):
-                raise UnknownClassError(error)
-            if isinstance(cause, Undecodable) and cause.type_name == "stored value":
-                raise UnknownClassError(cause)  # the state or the reply of a persistent actor
-            if not isinstance(cause, StoreFailed):
-                return self._values.dumps_exit(
-                    _told(key, error) if type(operation) is Tell else outcome
-                )
-            # A persistent actor has stored nothing; to the program this is as a crash is.
-            if not pauses:
-                LOG.error("the step %s is tried again each second: %s", key, cause)
-            pauses += 1
-            await asyncio.sleep(PAUSE)
-        raise asyncio.CancelledError
+        system, outcome = system_of(self._system), None
+        if not system.closing:
+            outcome = await self._system.run_free(self._program(key, operation).exit())
+        if outcome is None or system.closing:
+            raise asyncio.CancelledError
+        error = error_of(outcome)
+        cause = error.cause if isinstance(error, HandlerFailed) else None
+        if error is not None and self._lacks_class(operation):
+            raise UnknownClassError(error)
+        if isinstance(cause, Undecodable) and cause.type_name == "stored value":
+            raise UnknownClassError(cause)  # the state or the reply of a persistent actor
+        if isinstance(cause, StoreFailed):
+            raise cause
+        return self._values.dumps_exit(_told(key, error) if type(operation) is Tell else outcome)
 
     def _lacks_class(self, operation: Any) -> bool:
         path = operation.ref.path if class_of(operation) in {Ask, Tell} else ""
