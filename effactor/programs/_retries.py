@@ -15,7 +15,7 @@ from effactor._arguments import count, number
 from effactor.programs._environment import Now, Random, Sleep
 from effactor.programs._program import Always, Composite, Fail, FlatMap, Lash, Program, Pure
 from effactor.programs._typevars import A_co, E, E_co, F, F_co
-from effactor.schedules._basic import SHORTEST, fixed, recurs
+from effactor.schedules._kinds import SHORTEST, fixed, recurs
 from effactor.schedules._schedule import a_schedule
 
 if TYPE_CHECKING:

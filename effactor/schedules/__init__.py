@@ -13,7 +13,7 @@ A schedule returns the next delay, or ends::
 `effactor.programs.every` runs a program periodically.
 """
 
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
+from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule
 
 __all__ = ["Schedule", "exponential", "fixed", "recurs", "spaced"]

@@ -108,7 +108,7 @@ class Schedule(Generic[In_contra]):
     def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while both schedules continue, after the longer delay."""
-        from effactor.schedules._combining import Both, combined
+        from effactor.schedules._kinds import Both, combined
 
         return combined(Both, self, other, "&")
 
@@ -122,7 +122,7 @@ class Schedule(Generic[In_contra]):
     def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while one of the schedules continues, after the shorter delay."""
-        from effactor.schedules._combining import Either, combined
+        from effactor.schedules._kinds import Either, combined
 
         return combined(Either, self, other, "|")
 
@@ -143,7 +143,7 @@ class Schedule(Generic[In_contra]):
         Returns:
             The combined schedule.
         """
-        from effactor.schedules._combining import InTurn, combined
+        from effactor.schedules._kinds import InTurn, combined
 
         return combined(InTurn, self, following, "then", "following")
 
@@ -170,7 +170,7 @@ class Schedule(Generic[In_contra]):
             raise TypeError(
                 f"while_: predicate must be a plain function, got the coroutine function {name}"
             )
-        from effactor.schedules._combining import While
+        from effactor.schedules._kinds import While
 
         return While((self,), predicate)
 
@@ -186,7 +186,7 @@ class Schedule(Generic[In_contra]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        from effactor.schedules._combining import UpTo
+        from effactor.schedules._kinds import UpTo
 
         return UpTo((self,), number("up_to", "seconds", seconds))
 

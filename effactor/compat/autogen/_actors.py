@@ -348,7 +348,7 @@ class Actors:
         arguments = (self._agents, self._observer, agent_id)
         agent = self._agents.begin(agent_id)
         if agent is None or not self._may_be_plain or getattr(agent, "may_wait", True):
-            host = partial(OverlappingHost, *arguments)
+            host: Any = partial(OverlappingHost, *arguments)  # a factory in place of a class
             return Activation(virtual, name, host, self._props).running()
         path = name.path.removeprefix("/")
         cell = virtual.system.create(None, partial(AgentHost, *arguments), path)

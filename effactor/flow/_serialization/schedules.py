@@ -10,7 +10,7 @@ import ast
 from typing import Any, Final
 
 from effactor._quoting import quoted
-from effactor.schedules._basic import exponential, fixed, recurs, spaced
+from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule
 
 _FUNCTIONS: Final[dict[str, Any]] = {f.__name__: f for f in (exponential, fixed, recurs, spaced)}

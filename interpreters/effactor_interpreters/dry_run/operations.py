@@ -322,7 +322,8 @@ class Operations:
         path = self._recorder.path
         self._recorder.begin("coordinate", path, operation)
         if stub is NO_STUB:
-            return COORDINATION.get(class_of(operation), receive_signal)(operation, fiber)
+            perform: Callable[..., Any] = COORDINATION.get(class_of(operation), receive_signal)
+            return perform(operation, fiber)
         fails = () if type(operation) is DeferredGet else None
         return self._settled(path, lambda: resolve(stub, operation), fails=fails)
 

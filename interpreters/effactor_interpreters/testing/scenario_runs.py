@@ -166,7 +166,7 @@ class _Test:
             why = self._alone()
             if why:
                 finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
-                settings = {**settings, "jobs": 1}
+                settings = dict[str, Any](settings, jobs=1)
         progress = _progress(item, settings)
         try:
             verdict = explore(self._scenario, progress=progress, **settings)

@@ -245,7 +245,7 @@ MUTANTS = [
     Mutant(
         "retry is off by one",
         "schedules",
-        "effactor.schedules._basic",
+        "effactor.schedules._kinds",
         "return Decision(0.0, state - 1) if state else None",
         "return Decision(0.0, state - 1) if state > 1 else None",
     ),

@@ -12,7 +12,7 @@ from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._operation import a_ref
 from effactor.programs._sending import CancelTimer, ScheduleOnce, Timer
-from effactor.schedules._basic import SHORTEST
+from effactor.schedules._kinds import SHORTEST
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.addresses import known_cell, tell_late
 from effactor_interpreters.runtime.messages.envelope import because_of, envelope_of

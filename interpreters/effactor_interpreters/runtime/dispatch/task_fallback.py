@@ -6,8 +6,6 @@ It is much slower, and is the insurance against a Python that changes asyncio's 
 from __future__ import annotations
 
 from asyncio import CancelledError
-from functools import partial
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.runtime.dispatch.driver import batch
@@ -79,6 +77,18 @@ class TaskDriver:
             self.close()
 
 
+class _FutureWaiter:
+    """Takes the place of the cell that a `Wait` resumes, and settles a future."""
+
+    __slots__ = ("future",)
+
+    def __init__(self, future: asyncio.Future[None]) -> None:
+        self.future = future
+
+    def resume(self) -> None:
+        settle(self.future)
+
+
 @coroutine
 def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, Any, None]:
     """Run a turn whose waits a real task understands."""
@@ -106,7 +116,7 @@ def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, A
             if isinstance(waited, Wait):
                 driver.waiting = waited
                 future: asyncio.Future[None] = cell.system.loop.create_future()
-                waited.cell = SimpleNamespace(resume=partial(settle, future))
+                waited.cell = _FutureWaiter(future)
                 if not waited.finished:
                     yield from future
             else:

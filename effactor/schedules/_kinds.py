@@ -1,0 +1,411 @@
+"""The kinds of schedules: `recurs`, `spaced`, `fixed`, `exponential`, and their combinations.
+
+`a & (b & c)` is stored as `a & b & c`, so that the operators are exactly associative. With nested
+parts, rounding of times could make a difference.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from typing_extensions import override
+
+from effactor._arguments import count, number
+from effactor.schedules._schedule import Decision, Schedule, a_schedule
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+LONGEST: Final = 1e9
+"""Seconds, about 32 years: a delay that grows without a cap grows no further."""
+
+SHORTEST: Final = 1e-6
+"""Seconds: clocks of programs (`free_now`) do not tell shorter intervals."""
+
+# Times are sums of delays, which rounding leaves a little before or after the multiple
+# that they were meant to reach. A part of an interval.
+_TOLERANCE: Final = 1e-6
+
+
+@dataclass(frozen=True, slots=True)
+class Recurs(Schedule[object]):
+    """Continue *n* times. The state counts down."""
+
+    n: int
+
+    @override
+    def begin(self) -> int:
+        return self.n
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision | None:
+        return Decision(0.0, state - 1) if state else None
+
+    @override
+    def __repr__(self) -> str:
+        return f"recurs({self.n})"
+
+
+@dataclass(frozen=True, slots=True)
+class Spaced(Schedule[object]):
+    """Continue after a constant delay. There is no state."""
+
+    seconds: float
+
+    @override
+    def begin(self) -> None:
+        return None
+
+    @override
+    def decide(self, state: None, given: object, elapsed: float, chance: float) -> Decision:
+        return Decision(float(self.seconds), None)
+
+    @override
+    def __repr__(self) -> str:
+        return f"spaced({self.seconds!r})"
+
+
+@dataclass(frozen=True, slots=True)
+class Fixed(Schedule[object]):
+    """Continue at the multiples of an interval. The state is the last multiple."""
+
+    seconds: float
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return True
+
+    @override
+    def begin(self) -> int:
+        return 0
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+        passed = elapsed / self.seconds
+        # If the multiple was not reached, an `|` had a round begin before: aim at it still.
+        if passed >= state - _TOLERANCE:
+            state = max(state + 1, math.ceil(passed - _TOLERANCE))
+        delay = state * self.seconds - elapsed
+        return Decision(delay if delay > self.seconds * _TOLERANCE else 0.0, state)
+
+    @override
+    def __repr__(self) -> str:
+        return f"fixed({self.seconds!r})"
+
+
+@dataclass(frozen=True, slots=True)
+class Exponential(Schedule[object]):
+    """Continue after delays that grow by a factor. The state counts them."""
+
+    base: float
+    factor: float
+    cap: float | None
+    jitter: float
+
+    @property
+    @override
+    def needs_chance(self) -> bool:
+        return self.jitter > 0
+
+    @override
+    def begin(self) -> int:
+        return 0
+
+    @override
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+        cap = float(max(self.base, LONGEST) if self.cap is None else self.cap)
+        try:
+            delay = min(cap, self.base * float(self.factor) ** state)
+        except OverflowError:
+            delay = cap if self.base else 0.0
+        if self.jitter:
+            delay *= 1.0 - self.jitter * chance
+        return Decision(delay, state + 1)
+
+    @override
+    def __repr__(self) -> str:
+        parts = [repr(self.base)]
+        if self.factor != _FACTOR:
+            parts.append(f"factor={self.factor!r}")
+        if self.cap is not None:
+            parts.append(f"cap={self.cap!r}")
+        if self.jitter:
+            parts.append(f"jitter={self.jitter!r}")
+        return f"exponential({', '.join(parts)})"
+
+
+_FACTOR: Final = 2.0
+
+
+def recurs(n: int) -> Schedule[object]:
+    """Create a schedule that continues *n* times, without a delay.
+
+    Args:
+        n: The maximum number of retries, at least 0. With `recurs(3)` a program runs at most four
+            times.
+
+    Returns:
+        A schedule.
+
+    Raises:
+        ValueError: If it is negative.
+    """
+    return Recurs(count("recurs", "n", n, 0, hint="; for no limit use spaced(0)"))
+
+
+def spaced(seconds: float) -> Schedule[object]:
+    """Create a schedule with a constant delay after the end of each run.
+
+    Args:
+        seconds: The delay, at least 0.
+
+    Returns:
+        A schedule without an end. Limit it with `spaced(5) & recurs(3)` or `spaced(5).up_to(60)`.
+
+    Raises:
+        ValueError: If it is negative or not finite.
+    """
+    return Spaced(number("spaced", "seconds", seconds))
+
+
+def fixed(seconds: float) -> Schedule[object]:
+    """Create a schedule with a fixed rate: at multiples of *seconds* after the start.
+
+    If a run takes longer than the interval, the missed multiples are skipped.
+
+    Args:
+        seconds: The interval, at least a microsecond.
+
+    Returns:
+        A schedule.
+
+    Raises:
+        ValueError: If it is below a microsecond or not finite.
+    """
+    return Fixed(number("fixed", "seconds", seconds, least=SHORTEST))
+
+
+def exponential(
+    base: float, factor: float = _FACTOR, cap: float | None = None, jitter: float = 0.0
+) -> Schedule[object]:
+    """Create a schedule with exponential back-off: `base`, `base * factor`, `base * factor**2` ...
+
+    Args:
+        base: The first delay in seconds, at least 0.
+        factor: The factor between two delays, at least 1.
+        cap: The longest delay in seconds, at least 0; None for about 32 years.
+        jitter: The maximum random reduction of each delay, as a fraction from 0 to 1. So programs
+            that failed together do not retry together. 1.0 is the "full jitter" of Marc Brooker,
+            "Exponential Backoff and Jitter" (AWS, 2015).
+
+    Returns:
+        A schedule.
+
+    Raises:
+        ValueError: If a value is out of range.
+    """
+    where = "exponential"
+    return Exponential(
+        number(where, "base", base),
+        number(where, "factor", factor, kind="number", least=1),
+        None if cap is None else number(where, "cap", cap),
+        number(where, "jitter", jitter, kind="number", most=1),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Combined(Schedule[Any]):
+    """Base of schedules made of others.
+
+    Attributes:
+        parts: The schedules. Those of `&`, `|` and `then` are never of this very class.
+    """
+
+    parts: tuple[Schedule[Any], ...]
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return any(part.needs_time for part in self.parts)
+
+    @property
+    @override
+    def needs_chance(self) -> bool:
+        return any(part.needs_chance for part in self.parts)
+
+    @property
+    @override
+    def needs_input(self) -> bool:
+        return any(part.needs_input for part in self.parts)
+
+
+@dataclass(frozen=True, slots=True)
+class Both(Combined):
+    """Continue while all parts continue, after the longest delay."""
+
+    @override
+    def begin(self) -> tuple[Any, ...]:
+        return tuple(part.begin() for part in self.parts)
+
+    @override
+    def decide(
+        self, state: tuple[Any, ...], given: Any, elapsed: float, chance: float
+    ) -> Decision | None:
+        decisions = [
+            part.decide(of_part, given, elapsed, chance)
+            for part, of_part in zip(self.parts, state, strict=True)
+        ]
+        # All are asked first, so that a predicate which raises does so in either order.
+        going_on = [decision for decision in decisions if decision is not None]
+        if len(going_on) < len(decisions):
+            return None
+        delay = max(decision.delay for decision in going_on)
+        return Decision(delay, tuple(decision.state for decision in going_on))
+
+    @override
+    def __repr__(self) -> str:
+        return " & ".join(
+            f"({part!r})" if isinstance(part, Either) else repr(part) for part in self.parts
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Either(Combined):
+    """Continue while one part continues, after the shortest delay.
+
+    A part that is over stays so. The state has the number and the state of each part
+    that is not.
+    """
+
+    @override
+    def begin(self) -> tuple[tuple[int, Any], ...]:
+        return tuple((index, part.begin()) for index, part in enumerate(self.parts))
+
+    @override
+    def decide(
+        self, state: tuple[tuple[int, Any], ...], given: Any, elapsed: float, chance: float
+    ) -> Decision | None:
+        delays: list[float] = []
+        following: list[tuple[int, Any]] = []
+        for index, of_part in state:
+            decision = self.parts[index].decide(of_part, given, elapsed, chance)
+            if decision is not None:
+                delays.append(decision.delay)
+                following.append((index, decision.state))
+        return Decision(min(delays), tuple(following)) if delays else None
+
+    @override
+    def __repr__(self) -> str:
+        return " | ".join(map(repr, self.parts))
+
+
+@dataclass(frozen=True, slots=True)
+class InTurn(Combined):
+    """Follow one part after the other.
+
+    The state has the number of the part whose turn it is, its state, and how many
+    seconds after the beginning of the whole it began.
+    """
+
+    @override
+    def begin(self) -> tuple[int, Any, float]:
+        return 0, self.parts[0].begin(), 0.0
+
+    @override
+    def decide(
+        self, state: tuple[int, Any, float], given: Any, elapsed: float, chance: float
+    ) -> Decision | None:
+        index, of_part, began = state
+        while True:
+            part = self.parts[index]
+            decision = part.decide(of_part, given, elapsed - began, chance)
+            if decision is not None:
+                return Decision(decision.delay, (index, decision.state, began))
+            index += 1
+            if index == len(self.parts):
+                return None
+            of_part, began = self.parts[index].begin(), elapsed
+
+    @override
+    def __repr__(self) -> str:
+        first, *following = self.parts
+        return called_on(first) + "".join(f".then({part!r})" for part in following)
+
+
+def called_on(schedule: Schedule[Any]) -> str:
+    """Write a schedule so that a method can be called on it."""
+    return f"({schedule!r})" if isinstance(schedule, Both | Either) else repr(schedule)
+
+
+def combined(
+    cls: type[Combined],
+    one: Schedule[Any],
+    other: Any,
+    where: str,
+    argument: str = "the right side",
+) -> Schedule[Any]:
+    """Make one schedule of two."""
+    following = a_schedule(where, argument, other)
+    left = one.parts if isinstance(one, cls) else (one,)
+    right = following.parts if isinstance(following, cls) else (following,)
+    return cls(left + right)
+
+
+@dataclass(frozen=True, slots=True)
+class While(Combined):
+    """Like its one part, but it ends when *predicate* returns false."""
+
+    predicate: Callable[[Any], bool]
+
+    @property
+    @override
+    def needs_input(self) -> bool:
+        return True
+
+    @override
+    def begin(self) -> Any:
+        return self.parts[0].begin()
+
+    @override
+    def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
+        if not self.predicate(given):
+            return None
+        return self.parts[0].decide(state, given, elapsed, chance)
+
+    @override
+    def __repr__(self) -> str:
+        name = getattr(self.predicate, "__qualname__", None) or repr(self.predicate)
+        return f"{called_on(self.parts[0])}.while_({name.replace('<locals>.', '')})"
+
+
+@dataclass(frozen=True, slots=True)
+class UpTo(Combined):
+    """Like its one part, but no run starts later than *seconds* after the start."""
+
+    seconds: float
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return True
+
+    @override
+    def begin(self) -> Any:
+        return self.parts[0].begin()
+
+    @override
+    def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
+        decision = self.parts[0].decide(state, given, elapsed, chance)
+        if decision is None:
+            return None
+        begins = elapsed + decision.delay
+        # Three times 0.1 is more than 0.3 for a computer, and not for anybody else.
+        in_time = begins <= self.seconds or math.isclose(begins, self.seconds)
+        return decision if in_time else None
+
+    @override
+    def __repr__(self) -> str:
+        return f"{called_on(self.parts[0])}.up_to({self.seconds!r})"
