@@ -35,13 +35,14 @@ from effactor import (
     ActorSystem,
     Do,
     Message,
+    Succeeded,
     Timeout,
     free_call,
     free_signal,
     handler,
     program,
 )
-from effactor.interpreters import Durable
+from effactor.interpreters import Durable, crash_sweep
 
 TOPIC = "durable"
 
@@ -97,16 +98,21 @@ async def rows(effort: Effort) -> list[Row]:
             *await _steps(effort, folder),
             await _replay(effort, folder / "replay.db"),
             *_waiting(effort, folder / "waiting.db"),
+            _in_a_process(_sweep),
             *await _messages(effort, folder / "actors.db"),
         ]
 
 
 async def _timed(
-    effort: Effort, operations: int, ways: dict[str, Callable[[], Awaitable[object]]]
+    repetitions: int,
+    operations: int,
+    ways: dict[str, Callable[[], Awaitable[object]]],
+    *,
+    warm_up: bool = True,
 ) -> tuple[Comparison, Comparison]:
     """Measure as `compare` does; return the times by the clock, and the processor times."""
     clock, processor = (Comparison({name: [] for name in ways}, {}) for _ in range(2))
-    for repetition in range(effort.repetitions + 1):
+    for repetition in range(not warm_up, repetitions + 1):
         for name, way in ways.items():
             gc.collect()
             began, used = time.perf_counter(), time.process_time()
@@ -135,12 +141,16 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 ("100 concurrent runs of 3 steps", 100, 3, 40),
             ):
                 ways = {name: partial(_at_once, run, runs, steps) for name, run in sides.items()}
-                clock, processor = await _timed(effort, runs * steps, ways)
+                trial, _ = await _timed(1, runs * steps, ways, warm_up=runs == 1)
+                best = min(forms, key=trial.seconds, default=OURS)
+                ways = {OURS: ways[OURS], best: ways[best]}
+                # DBOS takes seconds for 100 runs.
+                repetitions = effort.repetitions if runs == 1 else effort.times(5)
+                clock, processor = await _timed(repetitions, runs * steps, ways, warm_up=False)
                 used = {name: f"{s * MILLI:.2g} ms" for name, s in processor.medians().items()}
                 detail = f"{used[OURS]} of CPU a step"
                 made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "steps/s", detail))
                 if forms:
-                    best = min(forms, key=clock.seconds)
                     rate, ratio = 1 / clock.seconds(best), clock.ratio(best, OURS)
                     detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
                     made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
@@ -169,23 +179,25 @@ async def _replay(effort: Effort, path: Path) -> Row:
     await _start_waiting(path, runs, steps)
     async with ActorSystem() as system:
         check = Durable(system, path, [approval]).check
-        _, processor = await _timed(effort, runs * steps, {OURS: check})
+        _, processor = await _timed(effort.repetitions, runs * steps, {OURS: check})
     detail = f"{runs} runs of {steps} steps, read from the file"
     return Row(TOPIC, "replay", 1 / processor.seconds(OURS), "steps/s", detail, 25_000)
 
 
 def _waiting(effort: Effort, path: Path) -> list[Row]:
     runs = effort.times(WAITING)
-    with ProcessPoolExecutor(
-        max_workers=1, mp_context=multiprocessing.get_context("spawn"), max_tasks_per_child=1
-    ) as processes:
-        processes.submit(_in_a_loop, _start_waiting, path, runs, 3).result()
-        seconds, used, size = processes.submit(_in_a_loop, _resume, path, runs).result()
+    _in_a_process(_in_a_loop, _start_waiting, path, runs, 3)
+    seconds, used, size = _in_a_process(_in_a_loop, _resume, path, runs)
     what = f"{runs:,} runs that wait after 3 steps"
     return [
         Row(TOPIC, f"{what}: memory", size / 1e6, "MB", "all of the process", 200, at_least=False),
         Row(TOPIC, f"{what}: resume", seconds, "s", f"{used:.2g} s of CPU", 5, at_least=False),
     ]
+
+
+def _in_a_process(function: Callable[..., Any], *arguments: object) -> Any:
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        return process.submit(function, *arguments).result()
 
 
 def _in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
@@ -201,6 +213,16 @@ async def _resume(path: Path, runs: int) -> tuple[float, float, int]:
         return time.perf_counter() - began, time.process_time() - used, resident()
 
 
+def _sweep() -> Row:
+    began = time.process_time()
+    verdict = crash_sweep(counting(100), lambda outcome: outcome == Succeeded(100))
+    seconds = time.process_time() - began
+    if not verdict.ok:
+        raise AssertionError(str(verdict))
+    detail = f"{verdict.runs} runs"
+    return Row(TOPIC, "crash_sweep of 100 steps", seconds, "s", detail, 8, at_least=False)
+
+
 async def _messages(effort: Effort, path: Path) -> list[Row]:
     made: list[Row] = []
     async with ActorSystem(store=path) as system:
@@ -210,7 +232,7 @@ async def _messages(effort: Effort, path: Path) -> list[Row]:
         ):
             cards = [await system.spawn(Card, f"card-{actors}-{n}") for n in range(actors)]
             clock, processor = await _timed(
-                effort, actors * each, {OURS: partial(_charge, cards, each)}
+                effort.repetitions, actors * each, {OURS: partial(_charge, cards, each)}
             )
             detail = f"{processor.seconds(OURS) * MILLI:.2g} ms of CPU an ask"
             made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "asks/s", detail))

@@ -124,8 +124,10 @@ class Driver:
         while True:
             machine = Machine(self._run, self._programs, events, None if is_resumed else log)
             self.machine, machine.log = machine, log
+            events.clear()  # a run that waits for weeks must not keep its history in memory
             try:
-                if is_resumed:
+                due = machine.next_due() or math.inf
+                if is_resumed and (opened.has_news or due <= self._journal.now() + _EARLY):
                     await self._stored(
                         partial(self._journal.note, self._run, state="running", note="")
                     )

@@ -67,6 +67,7 @@ class Opened(NamedTuple):
     digest: str
     resumes: int  # since its last progress, this one included; 0 for a new run
     events: list[Event]
+    has_news: bool = False  # it was stuck, or its inbox is not empty
 
 
 @final
@@ -88,11 +89,10 @@ class Journal:
         def write(db: Connection) -> Opened:
             sql = f"UPDATE runs SET resumes = resumes + 1 WHERE id = ? AND {_UNFINISHED}"
             db.execute(sql, [run])
-            row = db.execute(
-                "SELECT call, digest, resumes FROM runs WHERE id = ?", [run]
-            ).fetchone()
-            if row is not None:
-                return Opened(row[0], row[1], row[2], _events(db, run))
+            news = "state = 'stuck' OR EXISTS (SELECT 1 FROM inbox WHERE run = id)"
+            sql = f"SELECT call, digest, resumes, {news} FROM runs WHERE id = ?"
+            if (row := db.execute(sql, [run]).fetchone()) is not None:
+                return Opened(row[0], row[1], row[2], _events(db, run), bool(row[3]))
             if call is None:
                 raise self._unknown(run)
             now = self.now()

@@ -186,7 +186,7 @@ class Machine(Contents):
             self._forget(name, key).settle(outcome)
 
     def _deliver(self, signal: str) -> None:
-        name, signals = f"signal {signal}", self._received[signal]
+        name, signals = f"signal {signal}", self._received.get(signal)
         if signals and name in self._open:
             try:
                 value = self._values.loads(signals.popleft().body)

@@ -25,7 +25,6 @@ from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTION
 from effactor_interpreters.runtime.system.registry import NAMELESS, Registry
 from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
-from effactor_interpreters.runtime.virtual.activation import Activations
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -36,6 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.world import World
     from effactor_interpreters.storage.database import Database
@@ -130,7 +130,9 @@ class System(Registry):
     @cached_property
     def activations(self) -> Activations:
         """Its virtual actors."""
-        return Activations(self)
+        from effactor_interpreters.runtime.virtual import activation
+
+        return activation.Activations(self)
 
     @cached_property
     def values(self) -> Values:
