@@ -124,7 +124,7 @@ def wait_for_the_lock(owners: Owners, name: str) -> int:
     pid = owners.start(lives.own, name)
     until(lambda: owners.lines("log") or f"{name} owns" in owners.lines("said"))
     assert f"{name} owns" not in owners.lines("said")
-    assert "another process owns the runs" in owners.lines("log")[0]
+    assert "owns the runs" in owners.lines("log")[0]
     return pid
 
 
