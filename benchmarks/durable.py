@@ -13,7 +13,7 @@ import gc
 import multiprocessing
 import sys
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -106,7 +106,7 @@ async def rows(effort: Effort) -> list[Row]:
 async def _timed(
     repetitions: int,
     operations: int,
-    ways: dict[str, Callable[[], Awaitable[object]]],
+    ways: Mapping[str, Callable[[], Awaitable[object]]],
     *,
     warm_up: bool = True,
 ) -> tuple[Comparison, Comparison]:
@@ -135,7 +135,11 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
             else:
                 launched = import_module("benchmarks.with_dbos").launched
                 forms = exits.enter_context(launched(folder / "dbos.db"))
-            sides = {OURS: lambda steps: durable.run(counting(steps), id=next(ids)), **forms}
+
+            async def ours(steps: int) -> int:
+                return await durable.run(counting(steps), id=next(ids))
+
+            sides = {OURS: ours, **forms}
             for what, runs, steps, target in (
                 ("one run of 40 steps", 1, 40, 4),
                 ("100 concurrent runs of 3 steps", 100, 3, 40),
@@ -214,8 +218,11 @@ async def _resume(path: Path, runs: int) -> tuple[float, float, int]:
 
 
 def _sweep() -> Row:
+    def check(outcome: object) -> bool:
+        return outcome == Succeeded(100)
+
     began = time.process_time()
-    verdict = crash_sweep(counting(100), lambda outcome: outcome == Succeeded(100))
+    verdict = crash_sweep(counting(100), check)
     seconds = time.process_time() - began
     if not verdict.ok:
         raise AssertionError(str(verdict))

@@ -69,7 +69,8 @@ async def fill(**more):
         await durable.signal("paid", "approved", Receipt(1))
         await until(durable, "paid", lambda it: it.state == "succeeded")
         await until(durable, "declined", lambda it: it.state == "failed")
-        await until(durable, "waiting", lambda it: "approved" in str(it.waits))
+        stored = Durable(system, "shop.db", [])  # the owner knows it before the file does
+        await until(stored, "waiting", lambda it: "approved" in str(it.waits))
 
 async def resume(programs, run, is_so, call=None):
     async with ActorSystem() as system, Durable(

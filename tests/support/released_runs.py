@@ -72,7 +72,7 @@ from effactor.topics import free_publish, free_publish_gather, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable, Coroutine
 
 JOURNALS: Final = Path(__file__).parents[1] / "durable" / "journals"
 SHUTDOWN: Final = 100  # the second at which the first process ends
@@ -292,7 +292,7 @@ def cancelled() -> Do[Any, Any]:
 @program
 def values(given: list[Any], *, again: list[Any]) -> Do[Any, Any]:
     """Return the values that are not read as they were written."""
-    yield from traverse(VALUES, partial(free_call, act, None, 0.01), concurrency=1)
+    yield from traverse(VALUES, lambda it: free_call(act, None, 0.01, it), concurrency=1)
     yield from free_call(partial(act, None), 0.01, decline, Item, partial(act, 1), key=Point(1))
     stored = yield from work(VALUES, 0.01)
     defect = yield from free_call(decline, 3).exit()
@@ -315,7 +315,7 @@ def messages(name: str) -> Do[Any, Any]:
 
 
 @program
-def other_steps(name: str) -> Do[Any, Any]:
+def other_steps(name: str) -> Do[Any, Any, Any]:
     till = yield from free_lookup(f"/{name}")
     assert till is not None
     yield from free_publish(topic("news", str), "open")
@@ -354,17 +354,15 @@ RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
 
 
 def durable_of(system: ActorSystem, path: str | Path = "shop.db") -> Durable:
-    handlers = {Quote: lambda _: act(42, 1)}
+    handlers: dict[type[Any], Any] = {Quote: partial(act, 42, 1)}
     return Durable(system, path, PROGRAMS, actors=[Card], handlers=handlers, shared={"it": CLIENT})
 
 
 def _connection(system: ActorSystem) -> sqlite3.Connection:
-    connection = system_of(system).database("test", "path", "shop.db")._connection
-    assert connection is not None
-    return connection
+    return system_of(system).database("test", "path", "shop.db").apply(lambda db: db)
 
 
-def _simulated(scenario: Callable[[], Awaitable[Any]], seed: int) -> Any:
+def _simulated(scenario: Callable[[], Coroutine[Any, Any, Any]], seed: int) -> Any:
     ended = simulate(scenario, seed, jitter=0)
     if ended.error is not None:
         raise ended.error

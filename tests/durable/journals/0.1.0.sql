@@ -129,8 +129,8 @@ INSERT INTO "events" VALUES('branches, later',9,946684897.88,'step','call act 2a
 INSERT INTO "events" VALUES('timers',2,946684897.95,'timer','timer 1.0 s @1#1','timer 1.0 s','');
 INSERT INTO "events" VALUES('timers',3,946684897.95,'timer','timer 1.0 s @1#2','timer 1.0 s','');
 INSERT INTO "events" VALUES('signals',0,946684898.0,'start','signals','signals([1])','["1cd2d760ab9b1f94216d89f80df1588d",[[1]],{}]');
-INSERT INTO "events" VALUES('signals',1,946684897.0,'signal','early','signal ''early''','{"$released_runs:Item":{"name":"tea","count":1,"tags":[]}}');
-INSERT INTO "events" VALUES('signals',2,946684897.0,'signal','early','signal ''early''','null');
+INSERT INTO "events" VALUES('signals',1,946684898.0,'signal','early','signal ''early''','{"$released_runs:Item":{"name":"tea","count":1,"tags":[]}}');
+INSERT INTO "events" VALUES('signals',2,946684898.0,'signal','early','signal ''early''','null');
 INSERT INTO "events" VALUES('coordination',1,946684898.25,'step','call act f954dd7a4f2e1107#1','call act(''hold'', 0.5, [''hold''])','{"$ok":"hold"}');
 INSERT INTO "events" VALUES('branches',0,946684898.45,'start','branches','branches()','["8bd79397e0d77694429a88cc8d6303e7",[],{}]');
 INSERT INTO "events" VALUES('messages',2,946684898.5,'step','ask /virtual/card/ada Charge a1d0946c83e9b598#1','ask /virtual/card/ada Charge(cents=-1, currency=''EUR'')','{"$failed":{"$released_runs:DeclinedError":{"args":["code 1"],".code":1}}}');
@@ -195,7 +195,7 @@ INSERT INTO "runs" VALUES('schedules, later','schedules()','2e059b3c00c775b0','r
 INSERT INTO "runs" VALUES('unrecorded','messages(''bob'')','4e91af858c5e1891','running',946684896.5,946684899.5,0,'["ask /virtual/card/bob Charge(cents=100, currency=''EUR'')"]','');
 INSERT INTO "runs" VALUES('messages','messages(''ada'')','b6ac7596f2aa976c','running',946684896.5,946684899.5,0,'["ask /virtual/card/ada Charge(cents=100, currency=''EUR'')"]','');
 INSERT INTO "runs" VALUES('timers','timers()','7a288b532727e98d','running',946684896.95,946684897.95,0,'["timer 3.1 s, due 2000-01-01 00:01:40 UTC", "timer 3.2 s, due 2000-01-01 00:01:40 UTC"]','');
-INSERT INTO "runs" VALUES('signals','signals([], rounds=1)','afd7cc6ad5659e6b','running',946684897.0,946684897.0,0,'["call act([1], 4)"]','');
+INSERT INTO "runs" VALUES('signals','signals([], rounds=1)','afd7cc6ad5659e6b','running',946684897.0,946684898.0,0,'["call act([1], 4)"]','');
 INSERT INTO "runs" VALUES('coordination','coordination()','49e12911aa54baa4','running',946684897.75,946684899.75,0,'["call act(''job 1.1'', 1.1, [''hold'', ''hold'', ''go'', ''go'', ''woken 1.1'', ''job 1.1''])", "call act(''job 0.9'', 0.9, [''hold'', ''hold'', ''go'', ''go'', ''woken 1.1'', ''job 1.1'', ''woken 0.5'', ''job 0.5'', ''woken 0.9'', ''woken 0.23'', ''job 0.5'', ''job 0.9''])", "call act(''job 0.5 by 2.03'', 2.03, [''hold'', ''hold'', ''go'', ''go'', ''woken 1.1'', ''job 1.1'', ''woken 0.5'', ''job 0.5'', ''woken 0.9'', ''woken 0.23'', ''job 0.5'', ''job 0.9'', ''job 0.5 by 2.03''])"]','');
 INSERT INTO "runs" VALUES('branches','branches()','40097c04ea6a81c1','running',946684898.45,946684899.48,0,'["call act(3, 3, [''forked'', 1.02, 1.01, 1.03, ''d'', ''e'', ''f'', ''f'', ''d'', 1.01, 1.02, 1.03, 3])", "call act(2, 2, [''forked'', 1.02, 1.01, 1.03, ''d'', ''e'', ''f'', ''f'', ''d'', 1.01, 1.02, 1.03, 3, 2])", "call act(''winner'', 1, [''forked'', 1.02, 1.01, 1.03, ''d'', ''e'', ''f'', ''f'', ''d'', 1.01, 1.02, 1.03, 3, 2, ''winner''])"]','');
 INSERT INTO "runs" VALUES('cancelled, in the inbox','cancelled()','05c39e54cbb7c2f3','running',946684899.0,946684899.2,0,'["call act(''use'', 99)"]','');
