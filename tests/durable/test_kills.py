@@ -61,6 +61,11 @@ def state_of(owners: Owners, run: str) -> str:
     return from_outside(owners, lambda durable: durable.status(run)).state
 
 
+def let_go(owners: Owners, run: str) -> None:
+    from_outside(owners, lambda durable: durable.signal(run, "go"))
+    until(lambda: state_of(owners, run) == "succeeded")
+
+
 def wait_for_steps(owners: Owners, pid: int, more: int) -> None:
     """Wait until a process has stored more steps."""
     sql = "SELECT count(*) FROM events WHERE kind = 'step'"
@@ -79,6 +84,7 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
     ends += [(signal.SIGTERM, False), (signal.SIGTERM, True)] * scaled(1)
     random.shuffle(ends)
     assert owners.exit_code(owners.start(lives.finish_orders, ["first"])) == 0
+    running = "SELECT id FROM runs WHERE state = 'running'"
     unfinished: list[str] = []
     stored: set[tuple[str, str, str]] = set()
 
@@ -95,10 +101,9 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
         wait_for_steps(owners, pid, random.randint(1, 10 * AT_ONCE))
         time.sleep(random.uniform(0, 0.02))  # not always right after a commit
         # A run that ends is replaced one commit later.
-        sql = "SELECT id FROM runs WHERE state = 'running'"
-        until(lambda sql=sql: len(rows(owners, sql)) == AT_ONCE)
+        until(lambda: len(rows(owners, running)) == AT_ONCE)
         assert kill(owners, pid, how) == (0 if is_orderly else -how)
-        stored, unfinished = check_the_life(calls), column(owners, sql)
+        stored, unfinished = check_the_life(calls), column(owners, running)
         assert len(unfinished) > AT_ONCE / 2
 
     calls = len(owners.lines("calls"))
@@ -155,8 +160,7 @@ def test_a_forked_child_neither_frees_nor_keeps_the_lock(owners: Owners) -> None
     (owners.folder / "end").touch()
     until(lambda: "the child ends" in owners.lines("said"))
     wait_for_steps(owners, second, 3)
-    from_outside(owners, lambda durable: durable.signal("after the fork", "go"))
-    until(lambda: state_of(owners, "after the fork") == "succeeded")
+    let_go(owners, "after the fork")
     assert kill(owners, second, signal.SIGTERM) == 0
     assert column(owners, "PRAGMA integrity_check") == ["ok"]
 
@@ -173,8 +177,9 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
         assert column(owners, stuck) == []
 
     for starts in 1, 2:  # it stays stuck, also if the cause is gone
+        (owners.folder / "log").unlink()
         pid = owners.start(lives.own, "other")
-        until(lambda starts=starts: len(owners.lines("log")) == starts)
+        until(lambda: owners.lines("log"))
         wait_for_steps(owners, pid, 10)
         assert column(owners, stuck) == ["killer"]
         assert "its process has ended 10 times" in owners.lines("log")[-1]
@@ -183,8 +188,7 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
             assert kill(owners, pid, signal.SIGTERM) == 0
 
     for run in "killer", "older waiting", "younger waiting":
-        from_outside(owners, lambda durable, run=run: durable.signal(run, "go"))
-        until(lambda run=run: state_of(owners, run) == "succeeded")
+        let_go(owners, run)
     assert state_of(owners, "older ticking") == state_of(owners, "younger ticking") == "running"
 
 

@@ -88,7 +88,7 @@ def killer(where: str) -> Do[None]:
 
 @asynccontextmanager
 async def owning() -> AsyncGenerator[tuple[ActorSystem, Durable]]:
-    programs = [order, counting, waiting, ticking, killer]
+    programs: list[Any] = [order, counting, waiting, ticking, killer]
     async with (
         ActorSystem("shop") as system,
         Durable(system, FILE, programs, actors=[Ledger], handlers=HANDLERS) as durable,
@@ -109,6 +109,7 @@ async def take_orders(unfinished: list[str], is_orderly: bool) -> None:
         for _ in range(AT_ONCE):
             tasks.create_task(one_after_another(durable))
         await (system.serve() if is_orderly else asyncio.Event().wait())
+        await asyncio.sleep(0.1)  # the worst order: the actors have ended, and the runs have not
 
 
 async def finish_orders(unfinished: list[str]) -> None:

@@ -200,7 +200,7 @@ class Trace(list[Any]):
     """The order in which branches ran. It is also in the digest of each step."""
 
     def mark(self, label: object) -> Program[Any]:
-        return pure(label).tap(lambda _: pure(self.append(label)))
+        return pure(label).map(self.append).map(lambda _: label)
 
     def step(self, label: object, seconds: float) -> Program[Any]:
         call = self.mark(label).bind(lambda _: free_call(act, label, seconds, list(self)))
