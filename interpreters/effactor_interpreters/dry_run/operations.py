@@ -61,7 +61,7 @@ from effactor_interpreters.fibers.timeouts import Sleeping
 if TYPE_CHECKING:
     from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers
-    from effactor_interpreters.dry_run.recorder import Recorder
+    from effactor_interpreters.dry_run.interpreter import Recorder
     from effactor_interpreters.fibers.fiber import Fiber
 
 
@@ -322,7 +322,8 @@ class Operations:
         path = self._recorder.path
         self._recorder.begin("coordinate", path, operation)
         if stub is NO_STUB:
-            return COORDINATION.get(class_of(operation), receive_signal)(operation, fiber)
+            perform: Callable[..., Any] = COORDINATION.get(class_of(operation), receive_signal)
+            return perform(operation, fiber)
         fails = () if type(operation) is DeferredGet else None
         return self._settled(path, lambda: resolve(stub, operation), fails=fails)
 

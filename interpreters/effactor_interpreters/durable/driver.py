@@ -18,7 +18,7 @@ from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._durability import Again
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor_interpreters.durable.machine import Event, Machine
-from effactor_interpreters.durable.performer import LOG, PAUSE, UnknownClassError, error_of
+from effactor_interpreters.durable.performer import LOG, UnknownClassError, error_of
 from effactor_interpreters.runtime.system.operations import log_line
 
 if TYPE_CHECKING:
@@ -37,6 +37,7 @@ _KILLS: Final = (
     f"its process has ended {_MOST_RESUMES} times without progress of this run, which may be the "
     "cause; mend that, then send the run any signal to try again, or cancel it"
 )
+PAUSE: Final = 1.0  # seconds between attempts to use a store that has failed
 _SLOW: Final = 0.2  # seconds after which a step is written down as what the run waits for
 _EARLY: Final = 1e-5  # the clock has whole microseconds, and sums of floats are not exact
 
@@ -106,7 +107,7 @@ class Driver:
         opened = await (self._stored(opening) if call is None else opening())
         self.call = opened.call, opened.digest
         self._tell()
-        if opened.events[-1].kind == "end":
+        if opened.events and opened.events[-1].kind == "end":
             return opened.events[-1].body
         try:
             if opened.resumes >= _MOST_RESUMES:
@@ -123,8 +124,10 @@ class Driver:
         while True:
             machine = Machine(self._run, self._programs, events, None if is_resumed else log)
             self.machine, machine.log = machine, log
+            events.clear()  # a run that waits for weeks must not keep its history in memory
             try:
-                if is_resumed:
+                due = machine.next_due() or math.inf
+                if is_resumed and (opened.has_news or due <= self._journal.now() + _EARLY):
                     await self._stored(
                         partial(self._journal.note, self._run, state="running", note="")
                     )
@@ -150,18 +153,23 @@ class Driver:
     def _start_steps(self, machine: Machine) -> None:
         self._withdraw(machine.withdrawn)
         machine.withdrawn.clear()
+        # A finaliser must not overtake the step that it undoes. All new steps wait for one future:
+        # if each waited for each withdrawn step, cancelling a wide run would take minutes.
+        ended = (
+            asyncio.gather(*self._withdrawn, return_exceptions=True) if self._withdrawn else None
+        )
         for key, request in machine.new.items():
             name = f"{self._run}/{machine.seed[:8]}/{key}"
-            task = asyncio.create_task(self._perform(name, request.operation))
+            task = asyncio.create_task(self._perform(name, request.operation, ended))
             self._tasks[key] = task
             task.add_done_callback(partial(self._done, key, request))
         machine.new.clear()
 
-    async def _perform(self, key: str, operation: Any) -> str:
-        if self._withdrawn:  # a finaliser must not overtake the step that it undoes
-            await asyncio.wait(self._withdrawn)
+    async def _perform(self, key: str, operation: Any, after: asyncio.Future[Any] | None) -> str:
+        if after is not None:
+            await asyncio.wait([after])
         try:
-            return await self._performer.perform(key, operation)
+            return await self._stored(partial(self._performer.perform, key, operation))
         except UnknownClassError as error:
             raise RunStuck(self._run, str(error)) from None
 
@@ -237,11 +245,11 @@ class Driver:
         error = error_of(outcome)
         reason = error_text(error) if state == "failed" else ""
         end = Event(self._journal.now(), "end", state, reason, body)
-        await self._stored(partial(self._journal.end, self._run, machine.position, end))
+        last = await self._stored(partial(self._journal.end, self._run, machine.position, end))
         if state == "failed" and not self.waiters:
             raised = error if isinstance(outcome, Died) else None
             LOG.error("the run %s has failed: %s", run, reason, exc_info=raised)
-        if unread := [event.what for event in machine.unread() if event.kind == "signal"]:
+        if unread := [event.what for event in machine.unread() + last if event.kind == "signal"]:
             LOG.warning("the run %s has ended without receiving %s", run, quoted(unread))
         return body
 

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import Call
     from effactor_interpreters.storage.database import Database
 
+State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
+
 _UNFINISHED: Final = "state IN ('running', 'stuck')"
 _FIELDS: Final = "at, kind, key, what, body"
 
@@ -51,7 +53,7 @@ class RunStatus:
 
     id: str
     program: str
-    state: Literal["running", "stuck", "succeeded", "failed", "cancelled"]
+    state: State
     started: datetime
     changed: datetime
     waits: tuple[str, ...]
@@ -65,6 +67,7 @@ class Opened(NamedTuple):
     digest: str
     resumes: int  # since its last progress, this one included; 0 for a new run
     events: list[Event]
+    has_news: bool = False  # it was stuck, or its inbox is not empty
 
 
 @final
@@ -86,11 +89,10 @@ class Journal:
         def write(db: Connection) -> Opened:
             sql = f"UPDATE runs SET resumes = resumes + 1 WHERE id = ? AND {_UNFINISHED}"
             db.execute(sql, [run])
-            row = db.execute(
-                "SELECT call, digest, resumes FROM runs WHERE id = ?", [run]
-            ).fetchone()
-            if row is not None:
-                return Opened(row[0], row[1], row[2], _events(db, run))
+            news = "state = 'stuck' OR EXISTS (SELECT 1 FROM inbox WHERE run = id)"
+            sql = f"SELECT call, digest, resumes, {news} FROM runs WHERE id = ?"
+            if (row := db.execute(sql, [run]).fetchone()) is not None:
+                return Opened(row[0], row[1], row[2], _events(db, run), bool(row[3]))
             if call is None:
                 raise self._unknown(run)
             now = self.now()
@@ -107,8 +109,8 @@ class Journal:
         def write(db: Connection) -> list[Event]:
             ordered = sorted(_take_inbox(db, run) + events, key=lambda event: event.at)
             # Their time is now: a timeout that follows from one must not begin in the past.
-            now = self.now()
-            return self._insert(db, run, position, [Event(max(now, e.at), *e[1:]) for e in ordered])
+            now = max([self.now(), *(event.at for event in events if event.kind == "timer")])
+            return self._insert(db, run, position, [Event(now, *event[1:]) for event in ordered])
 
         return await self.database.transact(write)
 
@@ -118,17 +120,17 @@ class Journal:
         def write(db: Connection) -> list[Event]:
             db.execute("DELETE FROM events WHERE run = ?", [run])
             start = Event(self.now(), "start", call.name, call.text, call.body)
-            return self._insert(db, run, 0, [start, *unread])
+            return self._insert(db, run, 0, [start, *(Event(start.at, *e[1:]) for e in unread)])
 
         return await self.database.transact(write)
 
-    async def end(self, run: str, position: int, end: Event) -> None:
-        """Store the last event of a run."""
-        await self.database.transact(lambda db: self._end(db, run, position, end))
+    async def end(self, run: str, position: int, end: Event) -> list[Event]:
+        """Store the last event of a run, after those of the inbox; return them all."""
+        return await self.database.transact(lambda db: self._end(db, run, position, end))
 
-    def _end(self, db: Connection, run: str, position: int, end: Event) -> None:
-        self._insert(db, run, position, [*_take_inbox(db, run), end])
+    def _end(self, db: Connection, run: str, position: int, end: Event) -> list[Event]:
         db.execute("UPDATE runs SET state = ?, note = ? WHERE id = ?", [end.key, end.what, run])
+        return self._insert(db, run, position, [*_take_inbox(db, run), end])
 
     def _insert(self, db: Connection, run: str, position: int, events: list[Event]) -> list[Event]:
         if events:
@@ -176,7 +178,8 @@ class Journal:
             is_stuck = self._status(db, run).state == "stuck"
             if is_stuck:
                 end = Event(self.now(), "end", "cancelled", "", body)
-                self._end(db, run, len(_events(db, run)), end)
+                sql = "SELECT max(n) + 1 FROM events WHERE run = ?"  # a damaged log may have gaps
+                self._end(db, run, db.execute(sql, [run]).fetchone()[0] or 0, end)
             return is_stuck
 
         return await self.database.transact(write)
@@ -199,11 +202,16 @@ class Journal:
         """Return the status of a run, or raise `LookupError`."""
         return await self.database.transact(lambda db: self._status(db, run), writes=False)
 
+    async def statuses(self, state: str | None) -> list[RunStatus]:
+        """Return the status of each run in a state, or of all; the oldest first."""
+        sql = "SELECT * FROM runs WHERE state = coalesce(?, state) ORDER BY rowid"
+        return [*map(_status_of, await self.read(sql, state))]
+
     def _status(self, db: Connection, run: str) -> RunStatus:
         row = db.execute("SELECT * FROM runs WHERE id = ?", [run]).fetchone()
         if row is None:
             raise self._unknown(run)
-        return status_of(row)
+        return _status_of(row)
 
     def _unknown(self, run: str) -> LookupError:
         return LookupError(
@@ -236,7 +244,7 @@ class Journal:
         return count
 
 
-def status_of(row: tuple[Any, ...]) -> RunStatus:
+def _status_of(row: tuple[Any, ...]) -> RunStatus:
     """Read a row of the table of runs."""
     run, call, _, state, started, changed, _, waits, note = row
     times = datetime.fromtimestamp(started, UTC), datetime.fromtimestamp(changed, UTC)

@@ -13,7 +13,7 @@ from effactor._arguments import check_callable, check_type
 from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
 from effactor.actors._virtual import ROOT
-from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, UnhandledEffect
+from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, Undecodable, UnhandledEffect
 from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
@@ -32,12 +32,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 LOG: Final = logging.getLogger("effactor.durable")
-PAUSE: Final = 1.0
-"""Seconds between attempts to use a store that has failed."""
 
 
 class UnknownClassError(Exception):
-    """The class of a virtual actor is missing in `actors`: a fault of the code, not an outcome."""
+    """The class of an actor, or of what it has stored, is missing: a fault, not an outcome."""
 
 
 @final
@@ -57,27 +55,26 @@ class Performer:
         self._system, self._handlers, self._values = system, dict(handlers), values
 
     async def perform(self, key: str, operation: Any) -> str:
-        """Perform a step. If the system shuts down meanwhile, it is cancelled."""
+        """Perform a step. If the system shuts down meanwhile, it is cancelled.
+
+        Raises:
+            StoreFailed: If a persistent actor could not store; the step is to be performed again.
+        """
         current_key.set(key)
-        system, program, pauses = system_of(self._system), self._program(key, operation).exit(), 0
-        while not system.closing:
-            outcome: Exit[Any, Any] = await self._system.run_free(program)
-            if system.closing:
-                break
-            error = error_of(outcome)
-            cause = error.cause if isinstance(error, HandlerFailed) else None
-            if error is not None and self._lacks_class(operation):
-                raise UnknownClassError(error)
-            if not isinstance(cause, StoreFailed):
-                return self._values.dumps_exit(
-                    _told(key, error) if type(operation) is Tell else outcome
-                )
-            # A persistent actor has stored nothing; to the program this is as a crash is.
-            if not pauses:
-                LOG.error("the step %s is tried again each second: %s", key, cause)
-            pauses += 1
-            await asyncio.sleep(PAUSE)
-        raise asyncio.CancelledError
+        system, outcome = system_of(self._system), None
+        if not system.closing:
+            outcome = await self._system.run_free(self._program(key, operation).exit())
+        if outcome is None or system.closing:
+            raise asyncio.CancelledError
+        error = error_of(outcome)
+        cause = error.cause if isinstance(error, HandlerFailed) else None
+        if error is not None and self._lacks_class(operation):
+            raise UnknownClassError(error)
+        if isinstance(cause, Undecodable) and cause.type_name == "stored value":
+            raise UnknownClassError(cause)  # the state or the reply of a persistent actor
+        if isinstance(cause, StoreFailed):
+            raise cause
+        return self._values.dumps_exit(_told(key, error) if type(operation) is Tell else outcome)
 
     def _lacks_class(self, operation: Any) -> bool:
         path = operation.ref.path if class_of(operation) in {Ask, Tell} else ""
