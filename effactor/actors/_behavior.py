@@ -118,6 +118,7 @@ class Behavior:
             Called with the actor and the message, each returns the generator, or raises
             `NoGuardHolds`.
         annotation: The messages that the class declares, as in `Actor[...]`.
+        declared: Their classes.
         catch_all: The class's own `on_receive`, or None.
         catch_all_is_coroutine: Whether that is `async def`.
         names: Names of the message types with a handler, for errors.
@@ -136,6 +137,7 @@ class Behavior:
     ) -> None:
         """Sort the handlers of *cls* by how they run."""
         self.annotation: Any = annotation
+        self.declared: tuple[type[Any], ...] = ()
         is_persistent = getattr(cls, "__effactor_persistent__", None) is not None
         self.has_started: bool = is_persistent or _overridden(cls, "on_started") is not None
         self.has_stopped: bool = _overridden(cls, "on_stopped") is not None
@@ -187,8 +189,8 @@ class Behavior:
 
     @property
     def message_types(self) -> tuple[type[Any], ...]:
-        """The classes of messages that its handlers name."""
-        return tuple(self._rules)
+        """The classes of messages that its handlers name, or that `Actor[...]` does."""
+        return *self._rules, *self.declared
 
     def resolve(self, message_type: type[Any]) -> bool:
         """Find the handlers of a type met for the first time, by its MRO, and remember them.

@@ -77,6 +77,7 @@ def behavior_of(cls: type[Any]) -> Behavior:
         _check_method(cls, "on_receive", cls.__dict__["on_receive"])
     behavior = Behavior(rules, cls, annotation, priorities)
     if declared:
+        behavior.declared = tuple(dict(declared))
         _check_declared(cls, dict(declared), behavior, rules)
     return behavior
 

@@ -65,6 +65,7 @@ class StreamAgent(Generic[V, R]):
         topic: AppTopic[V],
         concurrency: int,
         sinks: tuple[Any, ...],
+        rules: dict[str, Any],
     ) -> None:
         """Define the agent."""
         instances.check_parameter(f"agent {name}", function)
@@ -73,6 +74,7 @@ class StreamAgent(Generic[V, R]):
         self.group: Final = f"{topic.app.id}-{name}"
         self.topic: Final = topic
         self.concurrency: Final = concurrency
+        self.rules: Final = rules  # for its subscriptions
         self.running: int = 0  # how many instances run in this process
         self._seen = -_SEEN_FOR  # when another process was last known to run it
         self.sinks: Final = [self._sink(sink) for sink in sinks]
@@ -249,7 +251,8 @@ class StreamAgent(Generic[V, R]):
         if reply.error is not None:
             raise HandlerFailed(self.name, value, reply.error)
         found: Any = reply.value
-        return self.topic.codec.decode(found) if type(found) is Encoded else found  # type: ignore[no-any-return]
+        decode = here.system.topics.decode_with
+        return decode(self.topic.codec, found) if type(found) is Encoded else found  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ many events
 

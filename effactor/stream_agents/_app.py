@@ -21,10 +21,19 @@ from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
+from effactor.topics._topic import PAUSE, TRIES, check_tries
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+    from collections.abc import (
+        AsyncGenerator,
+        AsyncIterable,
+        Awaitable,
+        Callable,
+        Iterable,
+        Mapping,
+    )
 
+    from effactor.schedules._schedule import Schedule
     from effactor.stream_agents._streams import StreamT
 
 
@@ -46,6 +55,7 @@ class App:
         value_serializer: The default format of values in topics: "json", "text" or "raw".
         lease: Seconds that a worker may take for an event. After that, another worker gets the
             event too, and changes and outputs of the first worker can be discarded.
+        renames: The classes of events that were renamed, by their old names, as for `ActorSystem`.
     """
 
     def __init__(
@@ -56,6 +66,7 @@ class App:
         ask_timeout: float = 30.0,
         value_serializer: Any = "json",
         lease: float = 60.0,
+        renames: Mapping[str, type[Any]] | None = None,
     ) -> None:
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
             what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
@@ -65,6 +76,7 @@ class App:
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
         self.lease: Final = number("App", "lease", lease, above=True)
+        self.renames: Final = renames
         self._broker = broker or _broker_of(os.environ.get("EFFACTOR_BROKER", ""))
         self._value_type = value_serializer
         self.partitions: Final[dict[str, int]] = {}  # how many topics need, by name
@@ -122,10 +134,18 @@ class App:
         name: str | None = None,
         concurrency: int = 1,
         sink: Iterable[Any] = (),
+        tries: int = TRIES,
+        pause: Schedule[Any] = PAUSE,
     ) -> Definition[V]: ...
     @overload
     def agent(
-        self, *, name: str | None = None, concurrency: int = 1, sink: Iterable[Any] = ()
+        self,
+        *,
+        name: str | None = None,
+        concurrency: int = 1,
+        sink: Iterable[Any] = (),
+        tries: int = TRIES,
+        pause: Schedule[Any] = PAUSE,
     ) -> OwnDefinition: ...
     def agent(
         self,
@@ -134,13 +154,15 @@ class App:
         name: str | None = None,
         concurrency: int = 1,
         sink: Iterable[Any] = (),
+        tries: int = TRIES,
+        pause: Schedule[Any] = PAUSE,
     ) -> Definition[Any]:
         """Make an agent from an async function that takes a stream of events.
 
         A value that the function yields goes to the sinks first, and then to the sender as the
         reply, if there is one. An event is acknowledged when the function takes the next event. If
         the function raises an exception, it is called again. A sender gets the exception. An event
-        without a sender is delivered again, up to 5 times in total.
+        without a sender is delivered again, and is a dead letter after its last try.
 
         Args:
             topic: The topic to read; None for a new topic with the name of the agent.
@@ -150,6 +172,8 @@ class App:
                 and `through`.
             sink: Receivers of each yielded value, called one after another: functions, `def` or
                 `async def`, topics and other agents.
+            tries: The maximum number of tries for an event, as in a `Subscription`.
+            pause: The pauses between the tries, as in a `Subscription`.
 
         Raises:
             TypeError: If there are sinks, and the function never yields.
@@ -159,6 +183,8 @@ class App:
         what = "the result of app.topic(...); without a topic, write @app.agent()"
         check_type("app.agent", "topic", topic, AppTopic | None, what)
         count("app.agent", "concurrency", concurrency)
+        check_tries("app.agent", tries, pause)
+        rules = {"tries": tries, "pause": pause}
 
         def define(function: Any) -> StreamAgent[Any, Any]:
             own = name or self.name_of(function)
@@ -166,7 +192,9 @@ class App:
                 hint = "set another name with @app.agent(name=...)"
                 raise ValueError(f"{self!r} already has an agent {own!r}; {hint}")
             read = topic or self.topic(own)
-            agent = self.agents[own] = StreamAgent(function, own, read, concurrency, tuple(sink))
+            agent = self.agents[own] = StreamAgent(
+                function, own, read, concurrency, tuple(sink), rules
+            )
             return agent
 
         return define
@@ -271,8 +299,12 @@ class App:
 
     @asynccontextmanager
     async def test_context(self) -> AsyncGenerator[Self]:
-        """Run the agents in a test, with a broker in memory, without the tasks and timers."""
+        """Run the agents in a test, with a broker in memory, without the tasks and timers.
+
+        A pause between two tries of an event takes at most 0.1 seconds.
+        """
         await self._start(None, [])
+        self.connected().longest_pause = 0.1
         try:
             yield self
         finally:

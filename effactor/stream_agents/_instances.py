@@ -100,7 +100,9 @@ class Instance:
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         """Join the agent's consumer group."""
         self.agent = agent
-        self._first = Intake(agent.topic, agent.group, agent.concurrency, kept=True)
+        self._first = Intake(
+            agent.topic, agent.group, agent.concurrency, kept=True, rules=agent.rules
+        )
 
     @property
     def handled(self) -> int:

@@ -29,7 +29,7 @@ What was rejected:
 
 from __future__ import annotations
 
-from asyncio import CancelledError, current_task, sleep
+from asyncio import CancelledError, current_task
 from collections import deque
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -40,17 +40,17 @@ from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes
 from effactor.stream_agents._replies import Envelope
-from effactor.topics._broker import Output
+from effactor.topics._broker import Output, Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import Subscription
-from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
+from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
-    from collections.abc import Awaitable, Callable, Generator, Iterator
+    from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 
     from effactor.stream_agents._topics import AppTopic
-    from effactor.topics._broker import Batch, Member
+    from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
 
 
@@ -101,10 +101,6 @@ class Asks:
         return topic.app.connected().replies.send(ask.reply_to, reply, topic.parts[0].codec)
 
 
-TRIES: Final = 5
-"""How often a function may fail for one event, which is then a dead letter."""
-
-
 @contextmanager
 def own_cancellation() -> Generator[None]:
     """Let only a cancellation of this task end it, and not one of what it awaits."""
@@ -124,11 +120,11 @@ class Attempts:
     name: str
     intake: Callable[[], Intake]  # a function, because `group_by` makes the agent read another
     function: Callable[[], Awaitable[None]]
-    _failed_at: int = -1  # how many events were handled before the last failure
-    _failures: int = 0  # since then
+    _failed_at: object = None  # the event of the last failure, or how many were handled before it
+    _tries: Any = None  # since then
 
     async def run(self) -> None:
-        """Call the function until it returns, or has failed 5 times without an event."""
+        """Call the function until it returns, or has used up its tries without an event."""
         while True:
             try:
                 with own_cancellation():
@@ -138,31 +134,36 @@ class Attempts:
                 return
             except Exception as error:
                 await self._failed(error)
+            if self.intake().is_over:
+                return
 
     async def _failed(self, error: Exception) -> None:
         """Tell those who asked; let the other events come again, or give them up."""
-        intake, name = self.intake(), self.name
+        intake = self.intake()
         events = intake.unhandled()
         if intake.fail(error) and events:  # their senders decide whether to ask again
             intake.acknowledge(intake.taken)
             return
-        if self._failed_at != intake.handled:
-            self._failed_at, self._failures = intake.handled, intake.tries()
-        self._failures += 1
-        what = f"handling {events[0][0]}" if events else "its function"
-        text, log = "%s: %s failed, attempt %d of %d: %s", intake.system.log
-        log.warning(text, name, what, self._failures, TRIES, quoted(error), exc_info=error)
-        if self._failures < TRIES:
-            await sleep(0.1 * 2 ** (self._failures - 1))
+        first = events[0][1].id_of(events[0][2]) if events else intake.handled
+        if self._failed_at != first:
+            self._failed_at, self._tries = first, intake.tries()
+        what = f"handling {first}" if events else "its function"
+        seconds = self._tries.failed(self.name, what, error)
+        if seconds is not None:
+            longest = intake.topic.app.connected().longest_pause
+            await self._tries.member.pause(min(seconds, longest), intake.go_back)
             intake.go_back()
             return
         if not events:
             raise error
-        for event, message in events:
-            reason = f"{event} failed {self._failures} times, the last time with {quoted(error)}"
-            intake.system.dead_letter(message, name, reason, FAILED)
-        intake.acknowledge(intake.taken)
+        self._failed_at = None  # the event keeps its id if it is sent again
+        for member, batch, number in events:
+            reason = self._tries.reason(batch.id_of(number), error)
+            member.give_up(batch, number, batch.messages[number][0], self.name, reason)
+        intake.acknowledge(intake.taken, at_once=True)
 
+
+_WRAPPED: Final = frozenset({Encoded, Envelope, Resent})
 
 _QUICK: Final = 0.1
 """Seconds after which what has been handled is acknowledged, before the end of a batch."""
@@ -174,7 +175,7 @@ class Taken(NamedTuple):
     The events of an intake are numbered as they are taken: these are those from *start* to *end*.
     """
 
-    member: Member
+    member: Any  # the runtime's `Deliveries`
     batch: Batch
     start: int
     end: int
@@ -187,10 +188,17 @@ class Intake:
     Args:
         group: Name of the group; None for one of its own, which ends with it.
         kept: Whether it outlives the loops over it, because their code may fail and go on.
+        rules: The options `tries` and `pause` of a `Subscription`.
     """
 
     def __init__(
-        self, topic: AppTopic[Any], group: str | None, concurrency: int = 1, *, kept: bool = False
+        self,
+        topic: AppTopic[Any],
+        group: str | None,
+        concurrency: int = 1,
+        *,
+        kept: bool = False,
+        rules: Mapping[str, Any] = {},
     ) -> None:
         """Join the group."""
         self.topic: Final = topic
@@ -218,9 +226,10 @@ class Intake:
         self._reading: Taken | None = None
         self._waiter: Future[Iterator[Any] | None] | None = None
         self._lease = lease = topic.app.lease
-        self._subscriptions = [Subscription(e, self.group, lease=lease) for e in topic.parts]
+        self.rules: Final = rules
+        subscriptions = [Subscription(e, self.group, lease=lease, **rules) for e in topic.parts]
         self.system.topics.loops[self] = None
-        self._members = [self.system.topics.join(each, self._wake) for each in self._subscriptions]
+        self._members = [self.system.topics.join(each, self._wake) for each in subscriptions]
 
     # ------------------------------------------------------------ taking events
 
@@ -254,7 +263,7 @@ class Intake:
                     self.taken = self.handled = taken.start
                 return taken
         for turn, member in enumerate(self._members, 1):
-            batch = member.take(ahead=True)
+            batch = member.take(ahead=True, pauses=not self.is_kept)
             if batch is not None:
                 self._members = self._members[turn:] + self._members[:turn]
                 self._since = self._clock()
@@ -272,17 +281,17 @@ class Intake:
         while self.taken < end and self._reading is reading and not self.is_over:
             message = messages[self.taken - start][0]
             self.taken += 1
-            if type(message) is Encoded or type(message) is Envelope:
-                opened = self._opened(message)
+            if type(message) in _WRAPPED:
+                opened = self._opened(reading)
                 if not opened:
                     self.skip()
                     continue
                 message = opened[0]
-            if tries and self.taken == start + 1 and self._is_given_up(message):
+            if tries and self.taken == start + 1 and self._is_given_up(reading, message):
                 continue
             if self._has_tables:
                 batch, number, _ = self.last()
-                now, name = self.system.world.now(), batch.id_of(number)
+                now, name = self.system.world.now(), batch.place_of(number)
                 group = "" if self._ends else self.group
                 changes = Changes(message, now, name, group, concurrency=self.concurrency)
                 self._changes.append((self.taken, changes))
@@ -294,35 +303,34 @@ class Intake:
         number = self.taken - 1 - reading.start
         return reading.batch, number, reading.batch.messages[number][1]
 
-    def _opened(self, message: Any) -> tuple[Any, ...]:
-        """Decode a message and take it out of its envelope; return nothing for a dead letter."""
-        batch, number, _ = self.last()
-        name = batch.id_of(number)
-        if type(message) is Encoded:
-            found = self.system.topics.decoded(self._subscriptions[0], batch, number)
-            if not found or type(found[0]) is not Envelope:
-                return found
-            message = found[0]
+    def _opened(self, reading: Taken) -> tuple[Any, ...]:
+        """Decode the last event, out of its envelope; return nothing if it is not to be handled."""
+        member, (batch, number, _) = reading.member, self.last()
+        found: tuple[Any, ...] = member.decoded(batch, number)
+        if not found or type(found[0]) is not Envelope:
+            return found
+        message, name = found[0], batch.id_of(number)
         if message.reply_to:
             self.asks.waiting[self.taken] = message
         if message.error is not None or message.dropped:
             reason = f"an agent sent no reply: {message.dropped or quoted(message.error)}"
-            self.system.dead_letter(message.value, name, reason, FAILED)
+            member.give_up(batch, number, message.value, name, reason)
             return ()
         value = message.value
         try:
-            value = self.topic.codec.decode(value) if type(value) is Encoded else value
+            if type(value) is Encoded:
+                value = self.system.topics.decode_with(self.topic.codec, value)
             self.topic.plain.key_of(value)
             return (value,)
         except (TypeError, Undecodable) as error:
             self.asks.drop(self.taken, str(error))
-            self.system.dead_letter(message.value, name, str(error), UNDECODABLE)
+            member.give_up(batch, number, message.value, name, str(error), UNDECODABLE)
             return ()
 
-    def _is_given_up(self, message: Any) -> bool:
+    def _is_given_up(self, reading: Taken, message: Any) -> bool:
         """Make a dead letter of the first event of a batch if too many members have left it."""
-        batch = self.last()[0]
-        if not self.system.topics.is_given_up(self._subscriptions[0], batch, message):
+        batch = reading.batch
+        if not reading.member.is_given_up(batch, message):
             return False
         reason = f"{batch.tries} workers received the event, and none of them handled it"
         self.asks.drop(self.taken, reason)
@@ -411,24 +419,26 @@ class Intake:
         self.asks.fail(error)
         return everybody
 
-    def go_back(self) -> None:
+    def go_back(self) -> bool:
         """Take the events again that have not been handled, unless another member has them now."""
-        self.taken, self._reading = self.handled, None
+        self.taken, self._reading, self._since = self.handled, None, self._clock()
         self._send(least=0)
+        return not self.is_over
 
-    def unhandled(self) -> list[tuple[str, Any]]:
-        """List the events that were taken and not handled, each with its id."""
+    def unhandled(self) -> list[tuple[Any, Batch, int]]:
+        """List the events that were taken and not handled, each by its number in its batch."""
         return [
-            (each.batch.id_of(number), each.batch.messages[number][0])
+            (each.member, each.batch, number)
             for each in self._open
             for number in range(len(each.batch.messages))
             if self.handled <= each.start + number < self.taken
         ]
 
-    def tries(self) -> int:
-        """Return how many members have had the first event before that is not handled."""
+    def tries(self) -> Any:
+        """Begin to count the tries of the first event that is not handled."""
         first = self._open[0] if self._open else None
-        return first.batch.tries if first and first.start == self.handled else 0
+        before = first.batch.tries if first and first.start == self.handled else 0
+        return self._members[0].tries(before)
 
     # ------------------------------------------------------------ the end
 
@@ -436,6 +446,8 @@ class Intake:
         """Let the loop over the events end. Events of this worker alone come first."""
         self._is_ending = True
         self.is_over = self.is_over or not self._ends
+        for member in self._members:
+            member.end()
         self._wake()
 
     def leave(self) -> None:

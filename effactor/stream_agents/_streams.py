@@ -232,7 +232,7 @@ class StreamT(Stream[V_co]):
             )
         following = intake.next
         if following is None:
-            following = Intake(topic, intake.group, kept=intake.is_kept)
+            following = Intake(topic, intake.group, kept=intake.is_kept, rules=intake.rules)
             intake.next, following.previous, intake.is_kept = following, intake, True
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
             send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from functools import cached_property
+from math import inf
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.stream_agents._instances import Instance
@@ -23,9 +24,10 @@ class AppSystem:
     """The actor system of an app, from its start, or first ask, to its end."""
 
     def __init__(self, app: App, broker: Broker | None) -> None:
-        self.system: Final = system_of(ActorSystem(app.id, broker=broker))
+        self.system: Final = system_of(ActorSystem(app.id, broker=broker, renames=app.renames))
         self.system.bind()
         self.has_begun: bool = False  # if not, it only asks others
+        self.longest_pause: float = inf  # between two tries of an event
         self.instances: list[Instance] = []  # of the agents
         self._app = app
         self._agents: set[asyncio.Task[None]] = set()

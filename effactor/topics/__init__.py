@@ -1,6 +1,14 @@
 """Topics: publish and subscribe."""
 
-from effactor.topics._broker import Batch, Broker, Listener, Member, MessageIterator, Output
+from effactor.topics._broker import (
+    Batch,
+    Broker,
+    Listener,
+    Member,
+    MessageIterator,
+    Output,
+    StoredLetter,
+)
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._operations import (
     free_publish,
@@ -20,6 +28,7 @@ __all__ = [
     "MessageIterator",
     "Output",
     "Prefix",
+    "StoredLetter",
     "Subscription",
     "Topic",
     "free_publish",

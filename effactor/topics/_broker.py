@@ -7,6 +7,7 @@ does its I/O in its own tasks.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
@@ -15,6 +16,7 @@ from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+    from datetime import datetime
 
     from effactor.topics._topic import Key, Subscription, Topic
 
@@ -33,6 +35,34 @@ class Resent(NamedTuple):
 
 
 @final
+@dataclass(frozen=True, slots=True)
+class StoredLetter:
+    """A message that a consumer group has given up, and that its broker keeps as a dead letter.
+
+    Attributes:
+        topic: Name of the topic, or of the `RedisMailbox`.
+        partition: Number of the partition.
+        group: Name of the group; "mailbox" for a mailbox.
+        id: Id of the message, such as `orders/3/1207`.
+        reason: Why it was given up, in words.
+        key: Its key, or None.
+        message: The message as it was received: `Encoded`, if it came from a server.
+        time: When it was given up, in UTC.
+        entry: What the broker finds it by.
+    """
+
+    topic: str
+    partition: int
+    group: str
+    id: str
+    reason: str
+    key: Key | None
+    message: Any
+    time: datetime
+    entry: str = field(repr=False)
+
+
+@final
 class Batch(NamedTuple):
     """Messages of one partition for one member of a consumer group, in order.
 
@@ -40,7 +70,7 @@ class Batch(NamedTuple):
         topic: Name of the topic.
         partition: Number of the partition, from 0.
         first: Number of the first message in its partition, from 0.
-        messages: The messages, each with its key or None. They may be `Encoded`.
+        messages: The messages, each with its key or None. They may be `Encoded` or `Resent`.
         tries: How often the first message was delivered before.
         lease: Number of the member's lease.
         ids: Numbers for the ids of the messages, if a broker may reuse offsets.
@@ -56,6 +86,11 @@ class Batch(NamedTuple):
 
     def id_of(self, number: int) -> str:
         """Return the id of a message, which is the same at each delivery: `orders/3/1207`."""
+        message = self.messages[number][0]
+        return message.id if type(message) is Resent else self.place_of(number)
+
+    def place_of(self, number: int) -> str:
+        """Return the id of a message; for a dead letter that was sent again, a new, greater one."""
         last = self.ids[number] if self.ids else self.first + number
         return f"{self.topic}/{self.partition}/{last}"
 
@@ -259,3 +294,37 @@ class Broker(ABC):
         Returns:
             The messages by key, in any order. They may be `Encoded`.
         """
+
+    async def dead_letters(
+        self, topic: str | None = None, group: str | None = None
+    ) -> list[StoredLetter]:
+        """List the messages that consumer groups and mailboxes have given up, the oldest first.
+
+        Args:
+            topic: Name of a topic or of a `RedisMailbox`; None for all.
+            group: Name of a consumer group; None for all.
+        """
+        raise NotImplementedError
+
+    async def resend(self, letter: StoredLetter) -> bool:
+        """Move a dead letter to the end of its partition, for the group that gave it up alone.
+
+        It has its old id, and all its tries again. It need not be decodable in this process.
+
+        Returns:
+            False if it was sent again or dropped before.
+
+        Raises:
+            LookupError: If the group no longer exists. The dead letter stays.
+        """
+        raise NotImplementedError
+
+    async def drop(self, letter: StoredLetter) -> bool:
+        """Delete a dead letter. Return False if it was sent again or dropped before."""
+        raise NotImplementedError
+
+
+def no_group(letter: StoredLetter) -> LookupError:
+    """Return the error of `Broker.resend`."""
+    what = f"{letter.id} cannot be sent again: {letter.topic} has no group {letter.group!r}"
+    return LookupError(f"{what}; start a member of that group first, or drop the dead letter")

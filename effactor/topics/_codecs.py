@@ -237,13 +237,17 @@ class Codec:
     def decode(self, encoded: Encoded) -> Any:
         """Decode a message.
 
+        A class may have moved to another module since the message was encoded, if no other declared
+        class has its name. Unknown fields are ignored, and missing ones get their defaults.
+
         The time is proportional to the size of the message, with one exception: an attacker can
         make sets of numbers or UUIDs, and dicts with such keys, slow by equal hashes.
 
         Raises:
             Undecodable: If the message is not valid.
         """
-        read = self._readers.get(encoded.type_name)
+        name = encoded.type_name
+        read = self._readers.get(name) or self._moved.get(name.partition(":")[2])
         if read is None:
             names = quoted([form.name for form in self._forms])
             raise Undecodable(*encoded, f"the codec has no type with this name, only {names}")
@@ -257,6 +261,16 @@ class Codec:
     @cached_property
     def _readers(self) -> dict[str, Callable[[bytes], Any]]:
         return {form.name: self._reader(form) for form in (*_UNDECLARED, *self._forms)}
+
+    @cached_property
+    def _moved(self) -> dict[str, Callable[[bytes], Any]]:
+        """The readers by the names without their modules, where only one type has such a name."""
+        forms = [(form.name.partition(":")[2], form) for form in self._forms if ":" in form.name]
+        return {
+            short: self._readers[form.name]
+            for short, form in forms
+            if all(other.type == form.type for its, other in forms if its == short)
+        }
 
     @cached_property
     def _writers(self) -> dict[Any, tuple[str, Callable[[Any], bytes]]]:

@@ -13,6 +13,8 @@ from effactor._arguments import check_callable, check_choice, check_type, count,
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.actors._annotations import message_types
+from effactor.schedules._basic import exponential
+from effactor.schedules._schedule import Schedule, a_schedule
 from effactor.topics._codecs import Codec
 
 if TYPE_CHECKING:
@@ -158,6 +160,16 @@ def topic(
 
 Undecodable = Literal["dead_letter", "skip", "stop"]
 
+TRIES: Final = 15
+PAUSE: Final = exponential(0.1, cap=10)
+"""With `TRIES`, the last try is 83 seconds after the first: it outlasts an outage of a minute."""
+
+
+def check_tries(where: str, tries: int, pause: Schedule[Any]) -> None:
+    """Check the options `tries` and `pause`."""
+    count(where, "tries", tries)
+    a_schedule(where, "pause", pause, "a Schedule, such as spaced(5)")
+
 
 @final
 @dataclass(frozen=True, slots=True)
@@ -197,14 +209,18 @@ class Subscription(Generic[M]):
             gets the message, too.
         undecodable: What to do with a message that cannot be decoded: make it a `"dead_letter"`,
             ignore it (`"skip"`), or end the subscription (`"stop"`).
+        pause: The pauses between the tries in a group. The schedule gets the exceptions of the
+            handler; if it ends, the message is a dead letter at once. By default, a pause doubles
+            from 0.1 to 10 seconds, so that the last try is 83 seconds after the first.
     """
 
     topics: Topic[M] | Prefix | Callable[[str], bool]
     group: str | None = None
     own: bool = False
-    tries: int = 5
+    tries: int = TRIES
     lease: float = 60.0
     undecodable: Undecodable = "dead_letter"
+    pause: Schedule[Any] = field(default=PAUSE, hash=False)
 
     def __post_init__(self) -> None:
         """Check the fields."""
@@ -233,7 +249,7 @@ class Subscription(Generic[M]):
                 raise ValueError(
                     f"{where}: own=True cannot be used with a group; leave one of them out"
                 )
-        count(where, "tries", self.tries)
+        check_tries(where, self.tries, self.pause)
         number(where, "lease", self.lease, above=True)
         check_choice(where, "undecodable", self.undecodable, _RULES)
 

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from datetime import UTC, datetime
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import count
-from effactor.topics._broker import Batch, Broker
+from effactor.topics._broker import Batch, Broker, Output, Resent, StoredLetter, no_group
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor.topics._broker import Listener, Output
+    from effactor.topics._broker import Listener
     from effactor.topics._topic import Key, Subscription, Topic
 
 
@@ -40,6 +41,7 @@ class MemoryBroker(Broker):
         self._loop: asyncio.AbstractEventLoop | None = None  # of its systems
         self._logs: dict[str, _Log] = {}  # of the topics that have groups
         self._latest: dict[str, dict[Key, Any]] = {}  # of the compact topics
+        self.letters: Final[dict[str, StoredLetter]] = {}  #: :meta private:
 
     @override
     def publish(self, topic: Topic[Any], message: Any, key: Key | None, sender: Any) -> None:
@@ -126,6 +128,29 @@ class MemoryBroker(Broker):
         """Return the last message of each key of a compact topic."""
         return dict(self._latest.get(topic.name, {}))
 
+    @override
+    async def dead_letters(
+        self, topic: str | None = None, group: str | None = None
+    ) -> list[StoredLetter]:
+        """List the messages that consumer groups have given up, the oldest first."""
+        letters = self.letters.values()
+        return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
+
+    @override
+    async def resend(self, letter: StoredLetter) -> bool:
+        """Move a dead letter to the end of its partition, for the group that gave it up alone."""
+        if letter.entry in self.letters:
+            log = self._logs[letter.topic]
+            if letter.group not in log.groups:
+                raise no_group(letter)
+            log.add(letter.partition, Resent(letter.message, letter.group, letter.id), letter.key)
+        return await self.drop(letter)
+
+    @override
+    async def drop(self, letter: StoredLetter) -> bool:
+        """Delete a dead letter."""
+        return self.letters.pop(letter.entry, None) is not None
+
     def unacknowledged(self) -> Iterator[tuple[str, Any]]:
         """List the messages that some group has not acknowledged, each with its topic's name."""
         for name, log in self._logs.items():
@@ -177,16 +202,20 @@ class _Log:
             number = topic.partition_of(key)
         kept: _Kept = self.partitions[number]
         lost: tuple[Any, ...] = ()
-        kept.messages.append((message, key))
+        self.add(number, message, key)
         if len(kept.messages) > self._capacity:
             lost = kept.messages.popleft()[:1]
             kept.first += 1
             for group in self.groups.values():
                 group.rules.skip_to(number, kept.first)
+        return lost
+
+    def add(self, number: int, message: Any, key: Key | None) -> None:
+        """Keep a message in a partition."""
+        self.partitions[number].messages.append((message, key))
         for group in self.groups.values():
             if group.waiting:
                 group.wake()
-        return lost
 
     def end(self, group: str) -> None:
         """Keep nothing more for a group."""
@@ -276,7 +305,9 @@ class GroupMember:
         group, first = self._group, batch.first
         is_held = group.rules.holds(self, batch.partition, batch.lease)
         for publication, done in outputs:
-            if is_held:
+            if is_held and type(publication) is StoredLetter:
+                self._broker.letters[publication.entry] = publication
+            elif is_held:
                 self._broker.accept(*publication)
             done()
         end = first + len(batch.messages)
@@ -287,6 +318,14 @@ class GroupMember:
         if group.waiting and not goes_on:
             group.wake()
         return goes_on
+
+    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+        """Return the output that stores a message as a dead letter."""
+        message, key = batch.messages[number]
+        message = message.message if type(message) is Resent else message
+        about = batch.topic, batch.partition, self._name, batch.id_of(number), reason
+        entry = f"{batch.place_of(number)}/{self._name}"
+        return Output(StoredLetter(*about, key, message, datetime.now(UTC), entry), lambda: None)
 
     def leave(self, *, ends: bool = False) -> None:
         """Leave the group, which may end with its last member."""

@@ -227,7 +227,8 @@ class HostedActors:
 
     def _decode(self, cell: Cell, encoded: Encoded) -> Any:
         try:
-            return codec_of(cell.behavior.message_types, self._codec).decode(encoded)
+            codec = codec_of(cell.behavior.message_types, self._codec)
+            return cell.system.topics.decode_with(codec, encoded)
         except Undecodable as error:
             raise Undecodable(*encoded, f"{error.reason}; {_DECLARE}") from None
 

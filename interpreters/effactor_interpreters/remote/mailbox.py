@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, final, get_args
@@ -16,7 +17,7 @@ from effactor.actors._envelope import SendOptions
 from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow
 from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import Subscription, topic
+from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries, topic
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import decode, encode
 from effactor_interpreters.remote.actors import MOST_UNSENT, RemoteActors
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from effactor.actors._mailboxes import Queued
+    from effactor.schedules._schedule import Schedule
     from effactor.topics._broker import Batch
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
@@ -148,7 +150,9 @@ class _Outcome:
         """Settle with the reason why no handler has finished the message."""
         if self.done():
             return
-        if isinstance(error, MessageDropped | Unhandled | AskCancelled):
+        if isinstance(error, Unhandled) and self._reply is None:
+            self.ended.set_exception(error)  # for the dead letters at the server
+        elif isinstance(error, MessageDropped | Unhandled | AskCancelled):
             refuse(self._cell, self._message, self._reply, Refusal(error))
             self.ended.set_result(None)
         else:
@@ -192,9 +196,7 @@ class RedisInbox(Inbox):
         self._topic = topic(rules.topics.name, object, codec=codec)
         self._outbox = Outbox(mailbox, broker, self._topic)
         self._broker.session.beats.append(self._check)
-        subscription = Subscription(
-            self._topic, group=rules.group, tries=rules.tries, lease=rules.lease
-        )
+        subscription = replace(rules, topics=self._topic)
         consumer = partial(MailboxConsumer, broker=broker, take_ask=self._take_ask)
         topics.subscribe(subscription, actor, consumer)
 
@@ -300,7 +302,9 @@ class RedisMailbox(Mailbox):
         maxlen: Number of messages that the server stores, including those that the actor has
             fetched and not yet handled; None for no limit.
         overflow: The rule for a message that finds the mailbox full, see `MemoryMailbox`.
-        tries: Number of attempts to handle a message. Then it becomes a dead letter.
+        tries: Number of attempts to handle a message. Then it becomes a dead letter, which
+            stays at the server: see `Broker.dead_letters`.
+        pause: The pauses between the attempts, as in a `Subscription`.
         lease: Seconds for which a message stays with this actor if its process does not respond.
             The lease is renewed while the handler runs.
         codec: Encodes messages whose types the actor's handlers do not declare.
@@ -313,7 +317,8 @@ class RedisMailbox(Mailbox):
         maxlen: int | None = None,
         *,
         overflow: Overflow = "block",
-        tries: int = 5,
+        tries: int = TRIES,
+        pause: Schedule[Any] = PAUSE,
         lease: float = 60.0,
         codec: Codec | None = None,
     ) -> None:
@@ -321,12 +326,15 @@ class RedisMailbox(Mailbox):
         if maxlen is not None:
             count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
         check_choice("RedisMailbox", "overflow", overflow, get_args(Overflow))
+        check_tries("RedisMailbox", tries, pause)
         self.capacity = maxlen
         self.overflow: Final = overflow
         self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)
         self.codec: Final = codec or Codec()
         plain = topic(name, object, codec=self.codec)
-        self.subscription: Final = Subscription(plain, group="mailbox", tries=tries, lease=lease)
+        self.subscription: Final = Subscription(
+            plain, "mailbox", tries=tries, lease=lease, pause=pause
+        )
 
     @override
     def open(self) -> Inbox:

@@ -286,6 +286,7 @@ class LineMember:
     def __init__(self, line: Line, member: Member) -> None:
         self.line = line
         self.member = member
+        self.give_up = member.give_up
         self.acknowledgements: list[tuple[Batch, int, Sequence[Output]]] = []  # on their way
         self.timer: asyncio.TimerHandle | None = None  # when they arrive
 

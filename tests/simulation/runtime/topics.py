@@ -147,6 +147,7 @@ class WatchedMember:
         self.codec: Any = getattr(subscription.topics, "codec", None)
         self.take = member.take
         self.leave = member.leave
+        self.give_up = member.give_up
         self.member = member
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 from typing_extensions import override
 
 from effactor._arguments import check_type, count, number
-from effactor.topics._broker import Broker
+from effactor.topics._broker import Broker, no_group
 from effactor.topics._codecs import Codec
 from effactor_interpreters.brokers.redis.client import (
     decode,
@@ -22,12 +22,13 @@ from effactor_interpreters.brokers.redis.client import (
     wrong_partitions,
 )
 from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
+from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics._broker import Listener, Member
+    from effactor.topics._broker import Listener, Member, StoredLetter
     from effactor.topics._topic import Key, Subscription, Topic
 
 
@@ -319,6 +320,35 @@ class RedisBroker(Broker):
         processes = [member.partition("/")[0] for member in members]
         inboxes = (f"{session.prefix}inbox:{each}" for each in processes)
         return sum(await session.call(*(("EXISTS", inbox) for inbox in inboxes)))
+
+    # ------------------------------------------------------------ dead letters
+
+    @override
+    async def dead_letters(
+        self, topic: str | None = None, group: str | None = None
+    ) -> list[StoredLetter]:
+        """List the messages that consumer groups and mailboxes have given up, the oldest first."""
+        found: list[StoredLetter] = []
+        key, after = f"{self.session.prefix}dead-letters", "-"
+        while page := (await self.session.call(("XRANGE", key, after, "+", "COUNT", 100)))[0]:
+            read, after = [read_letter(*entry) for entry in page], b"(" + page[-1][0]
+            found += (it for it in read if topic in {None, it.topic} and group in {None, it.group})
+        return found
+
+    @override
+    async def resend(self, letter: StoredLetter) -> bool:
+        """Move a dead letter to the end of its partition, for the group that gave it up alone."""
+        where = letter.topic, letter.partition, letter.group, letter.id
+        (moved,) = await self.session.call(("resend", letter.entry, *where))
+        if moved is None:
+            raise no_group(letter)
+        return bool(moved)
+
+    @override
+    async def drop(self, letter: StoredLetter) -> bool:
+        """Delete a dead letter."""
+        key = f"{self.session.prefix}dead-letters"
+        return any(await self.session.call(("XDEL", key, letter.entry)))
 
     # ------------------------------------------------------------ compact topics
 

@@ -8,9 +8,10 @@ partition. The server copies these, so they need not be understood.
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import Any
 
-from effactor.topics._broker import MALFORMED, Resent
+from effactor.topics._broker import MALFORMED, Resent, StoredLetter
 from effactor_interpreters.brokers.redis.client import decode, unpack
 
 
@@ -23,3 +24,13 @@ def read_entry(fields: list[bytes]) -> tuple[Any, Any]:
     if fields[2::2] == [b"group", b"id"]:
         return Resent(message, *(each.decode(errors="replace") for each in fields[3::2])), key
     return message, key
+
+
+def read_letter(entry: bytes, fields: list[bytes]) -> StoredLetter:
+    """Read an entry of the stream of dead letters."""
+    message, key = read_entry(fields[2:4])
+    if message is MALFORMED:
+        message = message._replace(data=b" ".join(fields[2:]))
+    time = datetime.fromtimestamp(int(entry.partition(b"-")[0]) / 1000, UTC)
+    topic, partition, group, name, reason = decode(fields[1])
+    return StoredLetter(topic, partition, group, name, reason, key, message, time, entry.decode())

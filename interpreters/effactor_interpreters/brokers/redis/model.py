@@ -254,8 +254,8 @@ def _number(text: bytes, number: int = 0) -> _Number:
     """Read the number of an entry; *number* stands for a second part that is left out."""
     if text in {b"-", b"+"}:
         return (0, 0) if text == b"-" else (_LAST, _LAST)
-    milliseconds, _, rest = text.partition(b"-")
-    return int(milliseconds), int(rest) if rest else number
+    milliseconds, _, rest = text.removeprefix(b"(").partition(b"-")
+    return int(milliseconds), int(rest) + text.startswith(b"(") if rest else number
 
 
 class _Keys:

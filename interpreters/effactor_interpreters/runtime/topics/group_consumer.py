@@ -5,13 +5,19 @@ from __future__ import annotations
 import asyncio
 from contextvars import Context
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor._quoting import quoted
 from effactor.actors._envelope import SendOptions
-from effactor.errors import MailboxFull, MessageDropped, Unhandled
+from effactor.errors import (
+    AskFailed,
+    AskTimeout,
+    MailboxFull,
+    MessageDropped,
+    Undecodable,
+    Unhandled,
+)
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
-from effactor_interpreters.runtime.messages.dead_letters import FAILED
 from effactor_interpreters.runtime.messages.replies import settle
 
 if TYPE_CHECKING:
@@ -19,8 +25,6 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Subscription
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
-
-_LONGEST_PAUSE: Final = 10.0
 
 _FULL_PAUSE: Final = 0.1
 """Seconds until a message is sent again to an actor whose mailbox was full."""
@@ -50,7 +54,6 @@ class GroupConsumer:
         self._member = subscriptions.join(at_broker, self._wake, broker)
         what = f"{subscription.group} of {cell.full_path}"
         loop = cell.system.loop
-        self._stopped: asyncio.Future[None] = loop.create_future()  # ends pauses between tries
         # As many messages at once as the actor handles, each of another partition.
         topic: Any = subscription.topics
         handlers = 1 if cell.leads is None else cell.leads.at_once or topic.partitions
@@ -71,8 +74,7 @@ class GroupConsumer:
         self._is_over = True
         self._forget()
         self._wake()
-        if not self._cell.is_alive:
-            settle(self._stopped)
+        self._member.end()
 
     def _task_has_ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.remove(task)
@@ -100,7 +102,7 @@ class GroupConsumer:
             except Exception:
                 text = "%s: the consumer group %s failed; the next attempt follows in a second"
                 cell.system.log.exception(text, cell.full_path, self._subscription.group)
-                await asyncio.wait([self._stopped], timeout=1)
+                await asyncio.wait([self._member.ended], timeout=1)
 
     async def _handle(self, batch: Batch) -> None:
         """Let the actor handle messages one after the other, as long as it has the lease."""
@@ -119,27 +121,35 @@ class GroupConsumer:
 
     async def _is_handled(self, batch: Batch, number: int) -> bool:
         """Let the actor handle a message; return whether to go on with the batch."""
-        cell, subscription = self._cell, self._subscription
-        found = self._subscriptions.decoded(subscription, batch, number)
+        cell, member = self._cell, self._member
+        found = member.decoded(batch, number)
         if not found:
-            return subscription.undecodable != "stop" or self._ends()
-        if not number and self._subscriptions.is_given_up(subscription, batch, found[0]):
+            return not member.ended.done() or self._ends()
+        if not number and member.is_given_up(batch, found[0]):
             return True
-        tries = 0 if number else batch.tries
+        tries = None
         while True:
-            tries += 1
             try:
                 await self._deliver(found[0], batch, number)
             except Exception as error:
                 if not cell.is_alive or cell.system.closing:
                     return self._ends()
-                if isinstance(error, MailboxFull | MessageDropped) and error.message is found[0]:
-                    tries -= 1  # no handler has started
-                    await asyncio.wait([self._stopped], timeout=_FULL_PAUSE)
-                elif not await self._tries_again(found[0], batch.id_of(number), tries, error):
-                    return True
-                if not self._member.acknowledge(batch, number):
-                    return False  # its lease is over, and another member has the message
+                is_its = isinstance(error, AskFailed) and error.message is found[0]
+                seconds: float | None = _FULL_PAUSE
+                if not (is_its and isinstance(error, MailboxFull | MessageDropped)):
+                    tries = tries or member.tries(0 if number else batch.tries)
+                    name = batch.id_of(number)
+                    seconds = tries.failed(cell.full_path, f"handling {name}", error)
+                    if seconds is None or isinstance(error, Unhandled | Undecodable):
+                        reason = tries.reason(name, error)
+                        member.give_up(batch, number, found[0], cell.full_path, reason)
+                        return True
+                if is_its and isinstance(error, AskTimeout):
+                    # Its lease has ended, and other members may take the message meanwhile.
+                    await asyncio.wait([member.ended], timeout=seconds)
+                    seconds = 0
+                if not await member.pause(seconds, partial(member.acknowledge, batch, number)):
+                    return False
             else:
                 return True
 
@@ -156,16 +166,3 @@ class GroupConsumer:
         """End the subscription: other members get the messages that are left."""
         self._subscriptions.unsubscribe(self._subscription, self._cell)
         return False
-
-    async def _tries_again(self, message: Any, name: str, tries: int, error: Exception) -> bool:
-        """Wait before the next try; or make a dead letter of the message, after the last one."""
-        cell, most = self._cell, self._subscription.tries
-        text = "%s: handling %s failed, attempt %d of %d: %s"
-        cell.system.log.warning(text, cell.full_path, name, tries, most, quoted(error))
-        if tries >= most or isinstance(error, Unhandled):
-            reason = f"{name} failed {tries} times, the last time with {quoted(error)}"
-            cell.system.dead_letter(message, cell.full_path, reason, FAILED)
-            return False
-        pause = min(0.1 * 2**tries, _LONGEST_PAUSE)
-        await asyncio.wait([self._stopped], timeout=pause)
-        return True

@@ -173,7 +173,7 @@ class Membership(_Source):
         if self._batch is not None and self._next < len(self._batch.messages):
             return True
         # For a step that takes messages together, they may come before the last are acknowledged.
-        self._batch, self._next = self._member.take(ahead=bool(self._open)), 0
+        self._batch, self._next = self._member.take(ahead=bool(self._open), pauses=True), 0
         if self._batch is not None:
             self._open.append((self._batch, self._taken))
         return self._batch is not None
@@ -184,18 +184,15 @@ class Membership(_Source):
         batch = self._batch if self.has_more() else None
         if batch is None:
             return
-        subscription, subscriptions = self.subscription, self.subscriptions
         while self._batch is batch and self._next < len(batch.messages) and not self.is_over:
-            found = subscriptions.decoded(subscription, batch, self._next)
-            if not found and subscription.undecodable == "stop":
+            found = self._member.decoded(batch, self._next)
+            if not found and self._member.ended.done():
                 self.end()
                 return
             is_first = not self._next
             self._next += 1
             self._taken += 1
-            if found and not (
-                is_first and subscriptions.is_given_up(subscription, batch, found[0])
-            ):
+            if found and not (is_first and self._member.is_given_up(batch, found[0])):
                 yield found[0]
             elif self._acknowledged == self._taken - 1:
                 # No handler gets this message, so acknowledge it now, not after the next one.

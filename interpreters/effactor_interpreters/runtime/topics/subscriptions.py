@@ -22,13 +22,14 @@ from effactor_interpreters.runtime.lifecycle.termination import call_when_stoppe
 from effactor_interpreters.runtime.messages import dead_letters
 from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.topics.deliveries import Deliveries
 from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._ref import ActorRef
-    from effactor.topics._broker import Batch, Broker, Member
+    from effactor.topics._broker import Broker
     from effactor.topics._topic import Key, Subscription
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.remote.actors import RemoteActors
@@ -65,9 +66,9 @@ class Subscriptions:
 
     def __init__(self, system: System, broker: Broker | None) -> None:
         """Begin without subscriptions; without a broker, make one."""
-        self._own: MemoryBroker | None = None
+        self.own: MemoryBroker | None = None
         if broker is None:
-            self._own = broker = MemoryBroker()
+            self.own = broker = MemoryBroker()
         self.broker: Final = broker
         self.others: Final[dict[str, Broker]] = {}  # of mailboxes at a server, by its address
         self.system: Final = system
@@ -131,7 +132,7 @@ class Subscriptions:
         subscribers = self.route(name, sender)
         if subscribers and type(message) is Encoded:
             try:
-                message = decode(self._topic(name), message, self.system)
+                message = self.decode(self._topic(name), message)
             except Undecodable as error:
                 self._undecodable(name, message, error)
                 return
@@ -153,7 +154,7 @@ class Subscriptions:
         """Make a dead letter of a message that consumer groups will not receive."""
         if type(message) is Encoded:
             with suppress(Undecodable):
-                message = decode(self._topic(topic), message, self.system)
+                message = self.decode(self._topic(topic), message)
         self.system.dead_letter(message, topic, reason, dead_letters.SLOW)
 
     def _topic(self, name: str) -> Topic[Any] | None:
@@ -165,48 +166,25 @@ class Subscriptions:
         """Do what each subscription says of messages that cannot be decoded."""
         for subscription, subscriber in list(self._plain):
             if subscription.matches(name):
-                self._refuse(subscription, message, name, str(error))
+                if subscription.undecodable != "skip":
+                    self.system.dead_letter(message, name, str(error), dead_letters.UNDECODABLE)
                 if subscription.undecodable == "stop":
                     self.unsubscribe(subscription, subscriber)
 
-    def _refuse(
-        self, subscription: Subscription[Any], message: Any, where: str, reason: str
-    ) -> None:
-        if subscription.undecodable != "skip":
-            self.system.dead_letter(message, where, reason, dead_letters.UNDECODABLE)
+    def decode(self, topic: Topic[Any] | None, encoded: Encoded) -> Any:
+        """Decode a message of a topic; without one, only Python's own types can be decoded."""
+        if topic is None:
+            return _BUILTINS.decode(encoded)
+        message = self.decode_with(topic.codec, encoded)
+        if not isinstance(message, topic.classes):
+            raise Undecodable(*encoded, f"topic {topic.name!r} has messages of {named(topic.type)}")
+        return message
 
-    def decoded(
-        self, subscription: Subscription[Any], batch: Batch, number: int
-    ) -> tuple[Any, ...]:
-        """Return a message of a consumer group in a tuple, which is empty if it is undecodable.
-
-        Then the message is a dead letter, unless it is to be skipped.
-        """
-        message = batch.messages[number][0]
-        if type(message) is not Encoded:
-            return (message,)
-        try:
-            return (decode(cast("Topic[Any]", subscription.topics), message, self.system),)
-        except Undecodable as error:
-            # Named after the group, and not the message: those of a target are counted in the log.
-            reason = f"{batch.id_of(number)}: {error}"
-            self._refuse(subscription, message, subscription.describe(), reason)
-            return ()
-
-    def is_given_up(self, subscription: Subscription[Any], batch: Batch, message: Any) -> bool:
-        """Make a dead letter of the first message of a batch if too many members have left it.
-
-        Their handlers have not failed, but taken too long, or ended with their actors.
-        """
-        if batch.tries < subscription.tries:
-            return False
-        name = batch.id_of(0)
-        reason = (
-            f"{batch.tries} members of {subscription.group} received {name}, and none of them "
-            "handled it"
-        )
-        self.system.dead_letter(message, name, reason, dead_letters.FAILED)
-        return True
+    def decode_with(self, codec: Codec, encoded: Encoded) -> Any:
+        """Decode a message whose class may be among the system's `renames`."""
+        if self.system.renames:
+            encoded = renamed(codec, encoded, self.system.values.renames)
+        return codec.decode(encoded)
 
     # ------------------------------------------------------------ subscribing
 
@@ -273,10 +251,10 @@ class Subscriptions:
         subscription: Subscription[Any],
         wake: Callable[[], None],
         broker: Broker | None = None,
-    ) -> Member:
+    ) -> Deliveries:
         """Become a member of a consumer group at the broker."""
         self.routes.clear()  # tells the simulator that it matters what was published before
-        return (broker or self.broker).join(subscription, wake)
+        return Deliveries(self.system, subscription, wake, broker or self.broker)
 
     def end(self) -> None:
         """End all loops over messages: the system shuts down."""
@@ -285,7 +263,7 @@ class Subscriptions:
 
     async def finish(self) -> None:
         """Wait until the servers have everything."""
-        if self.consuming and (self._own is None or self.others):
+        if self.consuming and (self.own is None or self.others):
             await asyncio.wait(self.consuming, timeout=1)  # until they have left their groups
         for broker in (self.broker, *self.others.values()):
             await broker.finish()
@@ -294,21 +272,9 @@ class Subscriptions:
         """Learn that all actors have ended: what a broker of their own still has is lost."""
         for detach in self._detach:
             detach()
-        for topic, message in () if self._own is None else self._own.unacknowledged():
+        for topic, message in () if self.own is None else self.own.unacknowledged():
             reason = "the system was shut down before its consumer groups had handled the message"
             self.system.dead_letter(message, topic, reason, dead_letters.CLOSED)
-
-
-def decode(topic: Topic[Any] | None, encoded: Encoded, system: System) -> Any:
-    """Decode a message of a topic; without one, only Python's own types can be decoded."""
-    if topic is None:
-        return _BUILTINS.decode(encoded)
-    if system.renames:
-        encoded = renamed(topic.codec, encoded, system.values.renames)
-    message = topic.codec.decode(encoded)
-    if not isinstance(message, topic.classes):
-        raise Undecodable(*encoded, f"topic {topic.name!r} has messages of {named(topic.type)}")
-    return message
 
 
 def tell(cell: Cell, name: str, message: Any, key: Key | None) -> None:

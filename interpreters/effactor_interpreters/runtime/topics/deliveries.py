@@ -1,0 +1,180 @@
+"""`Deliveries`: tries, pauses and dead letters, for every consumer of a group.
+
+Actors, mailboxes, loops over messages and stream agents reach their `Member` through this class.
+
+- A message that is given up is acknowledged only together with the output that stores it as a dead
+  letter. If the lease has ended, neither happens, and the message comes again.
+- The broker counts how many members have had a message, so that count survives a crash. A member
+  goes on counting from there; all its own tries are one for the next member.
+- A member keeps its lease during a pause, because the later messages of the key must wait anyway.
+  It acknowledges first, so a crash during the pause repeats only the message that has failed.
+- A loop cannot be called again. It ends with its error, and its pause is made when the message
+  comes to the next loop.
+
+Rejected: a topic of its own for messages that wait for the next try. It would change the order.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from math import ceil
+from typing import TYPE_CHECKING, Any, Final, cast, final
+
+from effactor._quoting import one_line, quoted
+from effactor.errors import AskFailed, HandlerFailed, Undecodable
+from effactor.topics._broker import MALFORMED, Resent
+from effactor.topics._codecs import Encoded
+from effactor.topics._topic import PAUSE
+from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
+from effactor_interpreters.runtime.messages.replies import settle
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor.topics._broker import Batch, Broker, Output
+    from effactor.topics._topic import Subscription, Topic
+    from effactor_interpreters.runtime.system.system import System
+
+
+@final
+class Deliveries:
+    """A member of a consumer group, with the rules of its subscription."""
+
+    def __init__(
+        self, system: System, rules: Subscription[Any], wake: Callable[[], None], broker: Broker
+    ) -> None:
+        self.system: Final = system
+        self.rules: Final = rules
+        self._wake = wake
+        self._member = broker.join(rules, wake)
+        # Nobody could read or drop the dead letters of a broker that the system has made itself.
+        self._stores = broker is not system.topics.own
+        self._letters: dict[tuple[int, int], tuple[Batch, Output]] = {}  # not acknowledged yet
+        self._paused: asyncio.Task[bool] | None = None
+        self._batch: Batch | None = None  # that waits for the end of this pause
+        self.ended: Final[asyncio.Future[None]] = system.loop.create_future()  # ends pauses
+
+    def take(self, *, ahead: bool = False, pauses: bool = False) -> Batch | None:
+        """As `Member.take`. With *pauses*, a message that a member has left comes after a pause."""
+        if self._paused is not None:
+            if not self._paused.done():
+                return None
+            paused, self._paused = self._paused, None
+            if paused.result():
+                return self._batch
+        batch = self._member.take(ahead=ahead)
+        if not pauses or batch is None or not 0 < batch.tries < self.rules.tries:
+            return batch
+        schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # the error is gone
+        chance = self.system.world.random.random() if schedule.needs_chance else 0.0
+        seconds = sum(schedule.delays(batch.tries, chance=chance)[-1:])
+        pause = self.pause(seconds, lambda: self.acknowledge(batch, 0))
+        self._batch, self._paused = batch, self.system.loop.create_task(pause)
+        self._paused.add_done_callback(lambda _: self._wake())
+        return None
+
+    async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:
+        """Wait, and *renew* the lease. Return False as soon as that fails or the member ends."""
+        steps = ceil(4 * seconds / self.rules.lease) or 1
+        for _ in range(steps):
+            if self.ended.done() or not renew():
+                return False
+            await asyncio.wait([self.ended], timeout=seconds / steps)
+        return not self.ended.done() and renew()
+
+    def decoded(self, batch: Batch, number: int) -> tuple[Any, ...]:
+        """Return a message in a tuple, which is empty if it is undecodable or for other groups."""
+        message = batch.messages[number][0]
+        if type(message) is Resent:
+            if message.group != self.rules.group:
+                return ()
+            message = message.message
+        if type(message) is not Encoded:
+            return (message,)
+        try:
+            return (self.system.topics.decode(cast("Topic[Any]", self.rules.topics), message),)
+        except Undecodable as error:
+            if self.rules.undecodable != "skip":
+                why = "its entry at the server is malformed" if message is MALFORMED else error
+                # Named after the group, and not the message: the log counts those of a target.
+                reason, target = f"{batch.id_of(number)}: {why}", self.rules.describe()
+                self.give_up(batch, number, message, target, reason, UNDECODABLE)
+            if self.rules.undecodable == "stop":
+                self.end()
+            return ()
+
+    def is_given_up(self, batch: Batch, message: Any) -> bool:
+        """Give up the first message of a batch if too many members have left it.
+
+        Their handlers have taken too long, or ended with their actors, loops or processes.
+        """
+        if batch.tries < self.rules.tries:
+            return False
+        name, members = batch.id_of(0), f"{batch.tries} members of {self.rules.group}"
+        reason = f"{members} received {name}, and none of them handled it"
+        self.give_up(batch, 0, message, name, reason)
+        return True
+
+    def give_up(
+        self, batch: Batch, number: int, message: Any, target: str, reason: str, lost: str = FAILED
+    ) -> None:
+        """Log a dead letter, and let the broker store it when the message is acknowledged."""
+        received = batch.messages[number][0]
+        if type(received) is Resent and received.group != self.rules.group:
+            return
+        self.system.dead_letter(message, target, reason, lost)
+        if self._stores:
+            output = self._member.give_up(batch, number, one_line(reason, 2000))
+            self._letters.setdefault((id(batch), number), (batch, output))
+
+    def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
+        """As `Member.acknowledge`, with the dead letters among the messages."""
+        if self._letters:
+            due = [key for key in self._letters if key[0] == id(batch) and key[1] < handled]
+            outputs = *outputs, *(self._letters.pop(key)[1] for key in due)
+        return self._member.acknowledge(batch, handled, outputs)
+
+    def end(self) -> None:
+        """End all pauses, also those to come."""
+        settle(self.ended)
+
+    def leave(self, *, ends: bool = False) -> None:
+        """As `Member.leave`."""
+        self.end()
+        self._member.leave(ends=ends)
+
+    def tries(self, before: int) -> Tries:
+        """Begin to count the tries of a message that so many members have had *before*."""
+        return Tries(self, before)
+
+
+@final
+class Tries:
+    """The tries of one message."""
+
+    def __init__(self, member: Deliveries, before: int) -> None:
+        self.member: Final = member
+        self.count = before
+        self._state = member.rules.pause.begin()
+        self._began = member.system.loop.time()
+
+    def failed(self, who: str, what: str, error: Exception) -> float | None:
+        """Log a failure. Return the seconds until the next try, or None if there is none."""
+        system, rules = self.member.system, self.member.rules
+        self.count += 1
+        text, details = "%s: %s failed, attempt %d of %d: %s", quoted(error)
+        trace = None if isinstance(error, AskFailed) else error
+        system.log.warning(text, who, what, self.count, rules.tries, details, exc_info=trace)
+        if self.count >= rules.tries:
+            return None
+        cause = error.cause if isinstance(error, HandlerFailed) else error
+        chance = system.world.random.random() if rules.pause.needs_chance else 0.0
+        decision = rules.pause.decide(self._state, cause, system.loop.time() - self._began, chance)
+        if decision is None:
+            return None
+        seconds, self._state = decision
+        return seconds
+
+    def reason(self, name: str, error: Exception) -> str:
+        """Say why the message of this id is given up."""
+        return f"{name} failed {self.count} times, the last time with {quoted(error)}"
