@@ -9,6 +9,7 @@ import click
 
 import effactor.cli._console as console
 from effactor.cli._console import FINE, WrongInput, level_option, progress, show_log
+from effactor.cli._dead_letters import dead_letters
 from effactor.cli._targets import load, load_module
 from effactor.stream_agents._app import App
 
@@ -19,6 +20,9 @@ if TYPE_CHECKING:
 @click.group
 def topics() -> None:
     """Show the state of topics on a Redis server."""
+
+
+topics.add_command(dead_letters)
 
 
 @topics.command("lag")

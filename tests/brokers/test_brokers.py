@@ -421,10 +421,10 @@ def test_a_member_goes_on_after_its_broker_has_failed(
     take = GroupMember.take
     failures = [ConnectionError("gone")]
 
-    def failing(member: GroupMember) -> Any:
+    def failing(member: GroupMember, *, ahead: bool) -> Any:
         if failures:
             raise failures.pop()
-        return take(member)
+        return take(member, ahead=ahead)
 
     async def body(system: ActorSystem) -> None:
         monkeypatch.setattr(GroupMember, "take", failing)

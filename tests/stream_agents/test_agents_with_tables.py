@@ -30,7 +30,7 @@ def test_an_event_counts_once_and_only_if_it_is_handled(world: World) -> None:
         app, tries = App("bank"), Counter[int]()
         sums = app.Table("sums", default=int)
 
-        @app.agent(app.topic("transfers", value_type=Transfer), name="books")
+        @app.agent(app.topic("transfers", value_type=Transfer), name="books", tries=5)
         async def books(stream: StreamT[Transfer]) -> AsyncIterator[int]:
             async for transfer in stream:
                 sums[transfer.account] += transfer.amount

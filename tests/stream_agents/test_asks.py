@@ -127,7 +127,7 @@ def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: 
     async def body(_: ActorSystem) -> Any:
         app, clock = App("ends"), asyncio.get_running_loop().time
 
-        @app.agent(name="ends")
+        @app.agent(name="ends", tries=5)
         async def ends(stream: StreamT[int]) -> AsyncIterator[int]:
             if not returns:
                 raise NameError("undefined")

@@ -61,7 +61,7 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, got = App("poison"), list[int]()
 
-        @app.agent(name="flaky")
+        @app.agent(name="flaky", tries=5)
         async def flaky(stream: StreamT[int]) -> None:
             async for value in stream:
                 got.append(value)
@@ -89,7 +89,7 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
             tries.append(number)
             return 12 // number
 
-        @app.agent(name="divides")
+        @app.agent(name="divides", tries=5)
         async def divides(stream: StreamT[int]) -> AsyncIterator[int]:
             made = stream.map(inverse)
             grouped = made.group_by(abs) if sends == "group_by" else made.through(other)
@@ -273,7 +273,7 @@ def test_an_event_that_kills_its_workers_is_given_up(world: World) -> None:
         for number in range(5):
             app = App("bank", broker=broker)
 
-            @app.agent(name="books")
+            @app.agent(name="books", tries=5)
             async def books(stream: StreamT[int], number: int = number) -> None:
                 async for _ in stream:
                     got.append(number)
@@ -339,7 +339,7 @@ def test_an_event_that_takes_longer_than_its_lease_is_given_up(world: World) -> 
         def worker() -> App:
             app = App("bank", broker=broker)
 
-            @app.agent(name="books")
+            @app.agent(name="books", tries=5)
             async def books(stream: StreamT[int]) -> None:
                 async for seconds in stream:
                     got.append(seconds)

@@ -61,6 +61,7 @@ class Bank:
         self.overtaken = set[int]()  # asks that timed out before the broker had them
         self.heard = set[int]()  # by the sink
         self.workers: list[Worker] = []
+        self.busy = 0  # how many agents are handling a deal
 
     def published(self, partition: int, message: Any) -> None:
         """Learn that the broker takes a deal, perhaps in an envelope."""
@@ -141,6 +142,9 @@ class Bank:
         self.loses = 0
         await self.start()
         await all_handled(self.broker, self.play)
+        # One that has lost its lease learns only at the end of its deal that its changes are void.
+        while self.busy:  # noqa: ASYNC110 - the time is virtual
+            await asyncio.sleep(LEASE)
         await self.start()  # which has its tables from the changelogs
         sums, recent, late = self.recount()
         for worker in self.workers:
@@ -186,7 +190,7 @@ class Worker:
         self.sums = app.Table("sums", default=int)
         self.recent = app.Table("recent", default=int, windows=windows)
         hears = app.agent(name="hears")(self.hears)
-        self.books = app.agent(deals, name="books", sink=[hears])(self.book)
+        self.books = app.agent(deals, name="books", sink=[hears], tries=5)(self.book)
 
     async def hears(self, stream: StreamT[int]) -> None:
         """Hear of all deals that were booked."""
@@ -204,6 +208,7 @@ class Worker:
         bank = self.bank
         async for deal in stream.filter(self.is_deal):
             bank.begins(deal)
+            bank.busy += 1
             try:
                 self.sums[deal.account] += deal.cents
                 await asyncio.sleep(deal.seconds)
@@ -216,6 +221,8 @@ class Worker:
                     bank.failed.add(deal.number)
                     bank.handled.pop(deal.number, None)  # by a worker that was too late
                 raise
+            finally:
+                bank.busy -= 1
             if not self.line.is_cut:
                 bank.handled.setdefault(deal.number, deal)
 
@@ -438,7 +445,7 @@ async def events_on_their_way(play: Play) -> None:
                 raise Boom(deal.number)
             return deal
 
-        @app.agent(deals, name="books")
+        @app.agent(deals, name="books", tries=5)
         async def books(stream: StreamT[Deal]) -> AsyncIterator[int]:
             made = stream.map(checked)
             on = made.group_by("account") if sends == "group_by" else made.through(other)
