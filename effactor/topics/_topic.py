@@ -13,7 +13,7 @@ from effactor._arguments import check_callable, check_choice, check_type, count,
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.actors._annotations import message_types
-from effactor.schedules._basic import exponential
+from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
 from effactor.topics._codecs import Codec
 
