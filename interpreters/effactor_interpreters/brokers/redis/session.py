@@ -335,7 +335,8 @@ class Session:
             beat()
         is_heard = "PEXPIRE", self.inbox.key, self._milliseconds
         forget = "XTRIM", self.inbox.key, "MINID", self.inbox.last
-        self.send(is_heard, forget, urgent=True, read=partial(self._was_heard, now))
+        echo = "send", self.process, "begin", ""  # which shows that the other connection works
+        self.send(is_heard, forget, echo, urgent=True, read=partial(self._was_heard, now))
 
     def _was_heard(self, sent: float, results: list[Any]) -> None:
         self.presence.extend(sent)
@@ -407,8 +408,8 @@ class Session:
     async def _listen(self, client: Client) -> NoReturn:
         """Receive the entries of the inbox."""
         while True:
-            await self.inbox.receive(client, self._milliseconds // BEATS)
-            self._beats_left[client] = 3  # the next reply may take a whole beat
+            await self.inbox.receive(client, self._milliseconds)
+            self._beats_left[client] = 3  # the echo may have to wait for a batch
             # Replies are sent before the next read, because somebody waits for them: the handlers
             # run in the next turn of the event loop, and `_talk` in the turn after it.
             await asyncio.sleep(0)
