@@ -86,6 +86,7 @@ class Session:
         self._started: asyncio.Future[None] | None = None
         self._lost = ""  # why there is no connection, as the log has said last
         self._next_beat = 0.0
+        self._is_heard = True  # whether the server has taken the last sign of life
         self._beats_left: dict[Client, int] = {}  # until each connection counts as silent
         self._first_beats = 3  # for a first reply. It grows, so the largest message gets its time
 
@@ -313,32 +314,34 @@ class Session:
                 failed, _ = await asyncio.wait(tasks, timeout=left, return_when="FIRST_COMPLETED")
                 for task in failed:
                     task.result()
-                self._beat()
+                self._beat(calls, entries)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _beat(self) -> None:
+    def _beat(self, calls: Client, entries: Client) -> None:
         """Let the server know that this process is there, and forget what was received.
 
         Silence is counted in beats, not in seconds: after a blocked event loop, replies are here.
         """
-        for client in self._beats_left:
+        # The inbox need not be heard before the server has taken the last echo.
+        for client in (calls, entries) if self._is_heard else (calls,):
             self._beats_left[client] -= 1
             if not self._beats_left[client]:
                 self._first_beats += 1
                 raise TimeoutError
         now = asyncio.get_running_loop().time()
-        self._next_beat = now + self.patience / BEATS
+        self._next_beat, self._is_heard = now + self.patience / BEATS, False
         for beat in list(self.beats):
             beat()
-        is_heard = "PEXPIRE", self.inbox.key, self._milliseconds
+        stay = "PEXPIRE", self.inbox.key, self._milliseconds
         forget = "XTRIM", self.inbox.key, "MINID", self.inbox.last
         echo = "send", self.process, "begin", ""  # which shows that the other connection works
-        self.send(is_heard, forget, echo, urgent=True, read=partial(self._was_heard, now))
+        self.send(stay, forget, echo, urgent=True, read=partial(self._was_heard, now))
 
     def _was_heard(self, sent: float, results: list[Any]) -> None:
+        self._is_heard = True
         self.presence.extend(sent)
         if not results[0]:
             self._renew()
@@ -409,7 +412,7 @@ class Session:
         """Receive the entries of the inbox."""
         while True:
             await self.inbox.receive(client, self._milliseconds)
-            self._beats_left[client] = 3  # the echo may have to wait for a batch
+            self._beats_left[client] = 3  # the echo may come just after a beat
             # Replies are sent before the next read, because somebody waits for them: the handlers
             # run in the next turn of the event loop, and `_talk` in the turn after it.
             await asyncio.sleep(0)
