@@ -36,9 +36,6 @@ class RedisRegistryStore(RegistryStore):
     _system: System
     _broker: RedisBroker
 
-    def __init__(self) -> None:
-        self._held: dict[str, None] = {}  # the keys of the actors that are active here
-
     @override
     def serve(self, system: ActorSystem) -> None:
         broker = system_of(system).topics.broker
@@ -48,6 +45,8 @@ class RedisRegistryStore(RegistryStore):
                 "processes; write ActorSystem(..., broker=RedisBroker(...))"
             )
         self._system, self._broker = system_of(system), broker
+        # The keys of the actors that are active here, and not in the parent of a fork.
+        self._held: dict[str, None] = {}
         broker.session.presence.expirations.append(self._stop_all)
         broker.session.renewals.append(self._stop_all)
 
