@@ -477,9 +477,11 @@ def test_a_compact_topic_keeps_the_last_message_of_each_key(run: Any) -> None:
     assert run(scenario) == {"a": Order("a", 3), "c": Order("c", 4), 7: Order("7", 5)}
 
 
-def test_a_full_partition_loses_its_oldest_message(world: World) -> None:
+def test_a_full_partition_loses_its_oldest_message_if_that_is_chosen(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
-        async with ActorSystem("shop", broker=MemoryBroker(capacity=2)) as system:
+        async with ActorSystem(
+            "shop", broker=MemoryBroker(capacity=2, overflow="drop_oldest")
+        ) as system:
             async with system.messages(billing):
                 pass
             await send(system, 1, 2, 3, customers="a")
@@ -494,7 +496,9 @@ def test_any_lost_message_is_a_dead_letter_even_a_zero(world: World) -> None:
     numbers = Subscription(topic("numbers", int), group="any")
 
     async def body(_: ActorSystem) -> Any:
-        async with ActorSystem("shop", broker=MemoryBroker(capacity=1)) as system:
+        async with ActorSystem(
+            "shop", broker=MemoryBroker(capacity=1, overflow="drop_oldest")
+        ) as system:
             system.messages(numbers)
             for number in range(2):
                 await system.publish(topic("numbers", int), number)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+import json
+from typing import TYPE_CHECKING, Any
 
 from effactor import ActorSystem
 from effactor.interpreters import RedisBroker
@@ -48,3 +49,31 @@ def test_a_server_that_is_not_there_is_named_without_its_password(shell: Shell) 
     assert (result.status, result.out) == (2, "")
     assert "127.0.0.1:1" in result.err
     assert "secret" not in result.err
+
+
+def test_dead_letters_are_listed_sent_again_and_dropped(
+    shell: Shell, redis_server: RedisServer
+) -> None:
+    url = f"{redis_server.url}/5"
+
+    async def first(of: Any, *sent: Any) -> Any:
+        async with ActorSystem(broker=RedisBroker(url)) as system:
+            received = aiter(system.messages(Subscription(topic("numbers", of), group="all")))
+            for each in sent:
+                await system.publish(topic("numbers", object), each, key="ada")
+            return await anext(received)
+
+    def command(*words: str) -> Any:
+        return shell.effactor("topics", "dead-letters", *words, "--broker", url)
+
+    assert asyncio.run(first(int, "one", "two", 3)) == 3
+    one, two = json.loads(command("list", "numbers", "--json").out)
+    assert (one["group"], one["key"], one["type"], one["message"]) == ("all", "ada", "str", '"one"')
+    assert command("list", "--group", "others").out == "no dead letters\n"
+    refused = command("drop")
+    assert (refused.status, "--all" in refused.err) == (2, True)
+    (line,) = command("drop", one["id"]).out.splitlines()
+    assert one["reason"] in line
+    assert json.loads(command("resend", "--json").out) == [two]
+    assert asyncio.run(first(str)) == "two"
+    assert [each["message"] for each in json.loads(command("list", "--json").out)] == ["3"]

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections import deque
 from datetime import UTC, datetime
+from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, Literal, final
 
 from typing_extensions import override
 
-from effactor._arguments import count
+from effactor._arguments import check_choice, count
+from effactor.errors import MailboxFull
 from effactor.topics._broker import Batch, Broker, Output, Resent, StoredLetter, no_group
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
@@ -28,13 +31,22 @@ class MemoryBroker(Broker):
     It keeps a message for consumer groups until each group has acknowledged it.
 
     Args:
-        capacity: Number of messages that a partition keeps for its groups. If there are more, the
-            oldest message becomes a dead letter.
+        capacity: Number of messages that a partition keeps for its groups.
+        overflow: What happens to a message for a full partition: the sender waits (`"block"`) or
+            gets `MailboxFull` (`"reject"`), or the oldest message is dropped (`"drop_oldest"`).
         encode: Whether messages are encoded as bytes, as with a server. Use this in tests, to find
             messages that cannot be encoded. Subscribers get copies.
     """
 
-    def __init__(self, *, capacity: int = 100_000, encode: bool = False) -> None:
+    def __init__(
+        self,
+        *,
+        capacity: int = 100_000,
+        overflow: Literal["block", "reject", "drop_oldest"] = "block",
+        encode: bool = False,
+    ) -> None:
+        check_choice("MemoryBroker", "overflow", overflow, ("block", "reject", "drop_oldest"))
+        self._overflow = overflow
         self._capacity = count("MemoryBroker", "capacity", capacity)
         self._encode = encode
         self._listeners: tuple[Listener, ...] = ()
@@ -44,10 +56,28 @@ class MemoryBroker(Broker):
         self.letters: Final[dict[str, StoredLetter]] = {}  #: :meta private:
 
     @override
-    def publish(self, topic: Topic[Any], message: Any, key: Key | None, sender: Any) -> None:
-        """Give a message to all listeners and groups, at once."""
-        _, message, _, is_removed = self.prepare(topic, message, key)
-        self.accept(topic, message, key, is_removed, sender)
+    def publish(
+        self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
+    ) -> asyncio.Future[None] | None:
+        """Give a message to all listeners and groups: at once, unless its partition is full."""
+        _, prepared, _, is_removed = self.prepare(topic, message, key)
+        log, number = self._logs.get(topic.name), None
+        if log is not None and log.groups and self._overflow != "drop_oldest":
+            number = log.number_for(topic, key)
+            kept = log.partitions[number]
+            if kept.senders or len(kept.messages) >= self._capacity:
+                if self._overflow == "reject":
+                    raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
+                loop = asyncio.get_running_loop()
+                room: asyncio.Future[None] = loop.create_future()
+                kept.senders[room] = partial(
+                    self.accept, topic, prepared, key, is_removed, sender, number
+                )
+                timer = loop.call_later(10, log.warn, topic.name, number)
+                room.add_done_callback(lambda _: (timer.cancel(), kept.senders.pop(room, None)))
+                return room
+        self.accept(topic, prepared, key, is_removed, sender, number)
+        return None
 
     @override
     def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
@@ -62,8 +92,9 @@ class MemoryBroker(Broker):
         key: Key | None,
         is_removed: bool,  # noqa: FBT001 - of `prepare`
         sender: Any = None,
+        number: int | None = None,
     ) -> None:
-        """Take a message that was prepared."""
+        """Take a message that was prepared. An `Output` is taken also if there is no room."""
         if topic.compact and key is not None:
             kept = self._latest.setdefault(topic.name, {})
             if is_removed:
@@ -72,14 +103,17 @@ class MemoryBroker(Broker):
                 kept[key] = message
         log = self._logs.get(topic.name)
         if log is not None and log.groups:
-            log.check(topic)
-            lost = log.append(topic, message, key)
-            for listener in self._listeners if lost else ():
-                reason = (
-                    f"the topic {topic.name} is full: its groups have not handled {self._capacity} "
-                    "messages"
-                )
-                listener.lost(topic.name, lost[0], reason)
+            number = log.number_for(topic, key) if number is None else number
+            log.add(number, message, key)
+            if (
+                self._overflow == "drop_oldest"
+                and len(log.partitions[number].messages) > self._capacity
+            ):
+                lost, why = log.drop_oldest(number), f"its groups have not handled {self._capacity}"
+                for listener in self._listeners:
+                    listener.lost(
+                        topic.name, lost, f"the topic {topic.name} is full: {why} messages"
+                    )
         for listener in self._listeners:
             listener.receive(topic.name, message, key, sender)
 
@@ -101,6 +135,12 @@ class MemoryBroker(Broker):
 
         def detach() -> None:
             self._listeners = tuple(each for each in self._listeners if each is not listener)
+            for name, log in () if self._listeners else self._logs.items():
+                for room in (room for kept in log.partitions for room in kept.senders):
+                    if not room.done():
+                        room.set_exception(
+                            RuntimeError(f"{name} is full, and its systems have ended")
+                        )
 
         return detach
 
@@ -161,11 +201,12 @@ class MemoryBroker(Broker):
 class _Kept:
     """The messages of one partition that some group has not acknowledged."""
 
-    __slots__ = ("first", "messages")
+    __slots__ = ("first", "messages", "senders")
 
     def __init__(self) -> None:
         self.first: int = 0  # offset of the first one that is kept
         self.messages: deque[tuple[Any, Key | None]] = deque()
+        self.senders: dict[asyncio.Future[None], Callable[[], None]] = {}  # that wait for room
 
     @property
     def end(self) -> int:
@@ -194,21 +235,28 @@ class _Log:
                 f"{topic.partitions}; use the same number everywhere"
             )
 
-    def append(self, topic: Topic[Any], message: Any, key: Key | None) -> tuple[Any, ...]:
-        """Keep a message; return the one for which there is no room any more, or nothing."""
-        if key is None:
-            number = self._turn = (self._turn + 1) % len(self.partitions)
-        else:
-            number = topic.partition_of(key)
-        kept: _Kept = self.partitions[number]
-        lost: tuple[Any, ...] = ()
-        self.add(number, message, key)
-        if len(kept.messages) > self._capacity:
-            lost = kept.messages.popleft()[:1]
-            kept.first += 1
-            for group in self.groups.values():
-                group.rules.skip_to(number, kept.first)
-        return lost
+    def number_for(self, topic: Topic[Any], key: Key | None) -> int:
+        """Choose the partition of a message."""
+        self.check(topic)
+        if key is not None:
+            return topic.partition_of(key)
+        self._turn = (self._turn + 1) % len(self.partitions)
+        return self._turn
+
+    def drop_oldest(self, number: int) -> Any:
+        """Take the oldest message out of a partition."""
+        kept = self.partitions[number]
+        kept.first += 1
+        for group in self.groups.values():
+            group.rules.skip_to(number, kept.first)
+        return kept.messages.popleft()[0]
+
+    def warn(self, name: str, number: int) -> None:
+        """Log which groups hold the senders of a partition back."""
+        first = self.partitions[number].first
+        slow = [each for each, it in self.groups.items() if it.rules.acknowledged(number) == first]
+        text = "the topic %s is full, and a sender has waited 10 s for the group %s"
+        logging.getLogger("effactor.topics").warning(text, name, ", ".join(slow))
 
     def add(self, number: int, message: Any, key: Key | None) -> None:
         """Keep a message in a partition."""
@@ -231,6 +279,11 @@ class _Log:
         for _ in range(needed - kept.first):
             messages.popleft()
         kept.first = needed
+        while kept.senders and len(messages) < self._capacity:
+            accept = kept.senders.pop(room := next(iter(kept.senders)))
+            if not room.done():
+                accept()
+                room.set_result(None)
 
 
 class _Group:

@@ -73,11 +73,11 @@ def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
     return pack(write(reply, reply_codec(class_of(message), others)))
 
 
-def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
-    """Decode what `write_reply` has returned."""
+def read_reply(message: Any, packed: bytes, others: Codec, read: Any) -> Any:
+    """Decode what `write_reply` has returned, with a function that may know renames."""
     encoded = unpack(packed)
     try:
-        return reply_codec(class_of(message), others).decode(encoded)
+        return (read or Codec.decode)(reply_codec(class_of(message), others), encoded)
     except Undecodable as error:
         hint = "declare it in the message, as in Message[Reply], or in RedisBroker(codec=...)"
         raise Undecodable(*encoded, f"{error.reason}; {hint}") from None

@@ -133,7 +133,8 @@ class PendingRequests:
             return END
         if kind in {b"refused", b"raised"}:
             return read_error(request.message, data, request.path, self._codec)
-        value = read_reply(request.message, data, self._codec)
+        read = request.envelope and request.envelope.cell.system.topics.decode_with
+        value = read_reply(request.message, data, self._codec, read)
         return Failed(value) if kind == b"failure" else value
 
     def _push(self, request: Request, item: Any) -> None:

@@ -1,0 +1,425 @@
+"""Tries, pauses and dead letters, with every broker and every kind of consumer."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass, field, make_dataclass
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from redis_servers import VirtualTime, new_prefix
+from worlds import ONE_OF_EACH
+
+from effactor import Actor, ActorRef, ActorSystem, Message
+from effactor.errors import MailboxFull, Undecodable
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisMailbox, RedisModel
+from effactor.schedules import spaced
+from effactor.stream_agents import App, StreamT
+from effactor.topics import Codec, Encoded, Subscription, topic
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from worlds import World
+
+LIVE, SIMULATED = ONE_OF_EACH
+jobs = topic("jobs", str)
+SLOW = pytest.mark.slow
+SERVERS = [pytest.param("redis", marks=SLOW), "model"]
+CONSUMERS = ["actor", "loop", "agent", "stream", "mailbox"]
+EVERY = [
+    pytest.param(broker, kind, marks=[SLOW] if broker == "redis" else [])
+    for broker in ("memory", "model", "redis")
+    for kind in CONSUMERS
+    if (broker, kind) != ("memory", "mailbox")
+]
+
+
+@dataclass
+class Shop:
+    """Processes over one broker, and what their handlers have seen."""
+
+    connect: Callable[[], Any]
+    stack: AsyncExitStack
+    fails: Callable[[Any], bool] = lambda _: False
+    tried: list[tuple[Any, float]] = field(default_factory=list[tuple[Any, float]])
+    handled: list[Any] = field(default_factory=list[Any])
+    ids: list[str] = field(default_factory=list[str])
+
+    def handle(self, job: Any) -> None:
+        self.tried.append((job, asyncio.get_running_loop().time()))
+        if self.fails(job):
+            raise OSError(job)
+        self.handled.append(job)
+
+    async def system(self, **options: Any) -> ActorSystem:
+        return await self.stack.enter_async_context(ActorSystem(broker=self.connect(), **options))
+
+    async def start(
+        self, kind: str, of: Any = str, renames: Any = None, **rules: Any
+    ) -> tuple[Callable[[Any], Awaitable[None]], Callable[[], Awaitable[None]]]:
+        """Start a consumer of the topic or mailbox "jobs"; return how to send, and to stop it."""
+        shop, broker, source = self, self.connect(), topic("jobs", of)
+
+        class Worker(Actor[of]):  # type: ignore[misc]
+            def subscriptions(self) -> Any:
+                return [Subscription(source, "workers", **rules)] if kind == "actor" else []
+
+            def on_receive(self, message: Any) -> None:
+                shop.ids.append(self.context.message.id)
+                shop.handle(message)
+
+        async def work(stream: Any) -> None:
+            async for job in stream:
+                shop.handle(job)
+
+        async def loops(new: Callable[[], Any]) -> None:
+            while True:
+                with suppress(OSError):
+                    await work(new())
+                    return
+
+        if kind in {"agent", "stream"}:
+            app = App("app", broker=broker, lease=rules.pop("lease", 60), renames=renames)
+            events = app.topic("jobs", value_type=of)
+
+            async def streams() -> None:
+                await loops(lambda: events.stream(group="workers"))
+
+            if kind == "agent":
+                app.agent(events, name="workers", **rules)(work)
+            else:
+                app.task(streams)
+            await self.stack.enter_async_context(app)
+            await asyncio.sleep(0.01)
+            return lambda job: events.send(value=job), app.stop
+        system = await self.stack.enter_async_context(ActorSystem(broker=broker, renames=renames))
+        if kind == "mailbox":
+            ref = await system.spawn(Worker, mailbox=RedisMailbox(broker, "jobs", **rules))
+            return ref.tell, system.shutdown
+        if kind == "actor":
+            await system.spawn(Worker)
+        else:
+            subscription = Subscription(source, "workers", **rules)
+            task = asyncio.create_task(loops(lambda: system.messages(subscription)))
+            self.stack.callback(task.cancel)
+        await asyncio.sleep(0.01)
+        return lambda job: system.publish(source, job), system.shutdown
+
+
+@pytest.fixture
+def run(request: pytest.FixtureRequest) -> Any:
+    """Run a scenario with a `Shop`, over a broker of some name."""
+
+    def over(name: str, scenario: Callable[[Shop], Awaitable[Any]]) -> Any:
+        server: Any = request.getfixturevalue("redis_server") if name == "redis" else None
+
+        async def body(_: ActorSystem) -> Any:
+            memory, prefix = MemoryBroker(encode=True), new_prefix()
+            at = VirtualTime(server) if server else RedisModel()
+            async with AsyncExitStack() as stack:
+                redis = name != "memory"
+                shop = Shop(lambda: RedisBroker(at, prefix=prefix) if redis else memory, stack)
+                return await scenario(shop)
+
+        return (SIMULATED if name == "memory" else LIVE).run(body)
+
+    return over
+
+
+async def operator(shop: Shop) -> Any:
+    """Return the broker of a process that knows no topic."""
+    broker = shop.connect()
+    await shop.stack.enter_async_context(ActorSystem(broker=broker))
+    return broker
+
+
+@pytest.mark.parametrize(("broker", "kind"), EVERY)
+def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(
+    run: Any, broker: str, kind: str
+) -> None:
+    async def scenario(shop: Shop) -> None:
+        shop.fails = lambda job: job == "bad"
+        send, _ = await shop.start(kind)
+        others = aiter((await shop.system()).messages(Subscription(jobs, "others")))
+        await asyncio.sleep(0.1)
+        for job in ("first", "bad", "last"):
+            await send(job)
+        await asyncio.sleep(90)
+        times = [time for job, time in shop.tried if job == "bad"]
+        assert (len(times), shop.handled) == (15, ["first", "last"])
+        assert 80 < times[-1] - times[0] < 85
+
+        tool = await operator(shop)
+        (letter,) = await tool.dead_letters("jobs")
+        assert (letter.topic, letter.message) == ("jobs", Encoded("str", b'"bad"'))
+        assert letter.id in letter.reason
+        assert await tool.dead_letters("other") == await tool.dead_letters(group="others") == []
+        shop.fails = lambda _: False
+        assert [await tool.resend(letter), await tool.resend(letter)] == [True, False]
+        await send("end")
+        await asyncio.sleep(1)
+        assert (shop.handled[2:], await tool.dead_letters()) == (["bad", "end"], [])
+        assert shop.ids[-2:-1] in ([], [letter.id])
+        if kind != "mailbox":
+            assert [await anext(others) for _ in range(4)] == ["first", "bad", "last", "end"]
+
+    run(broker, scenario)
+
+
+@pytest.mark.parametrize(
+    ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
+)
+def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
+    run: Any, broker: str, kind: str
+) -> None:
+    async def scenario(shop: Shop) -> None:
+        rules: dict[str, Any] = {"tries": 3, "pause": spaced(20), "lease": 8}
+        shop.fails, clock = lambda job: job == "bad", asyncio.get_running_loop().time
+        send, stop = await shop.start(kind, **rules)
+        await send("first")
+        await send("bad")
+        await asyncio.sleep(1)
+        _, stop_other = await shop.start(kind, **rules)
+        await asyncio.sleep(25)
+        began = clock()
+        await stop_other()
+        await stop()
+        assert clock() - began < 1
+        times = [time for job, time in shop.tried if job == "bad"]
+        assert [round(b - a) for a, b in pairwise(times)] == [20]
+        assert shop.handled == ["first"]
+        assert await (await operator(shop)).dead_letters() == []
+
+    run(broker, scenario)
+
+
+@pytest.mark.parametrize("kind", ["actor", "agent", "mailbox"])
+def test_the_schedule_sees_the_error_and_may_give_up(run: Any, kind: str) -> None:
+    async def scenario(shop: Shop) -> None:
+        shop.fails = lambda _: True
+        send, _ = await shop.start(kind, tries=3, pause=spaced(1).while_(is_worth_it))
+        await send("again")
+        await send("never")
+        await asyncio.sleep(5)
+        assert [job for job, _ in shop.tried] == ["again"] * 3 + ["never"]
+        tool = await operator(shop)
+        first, second = await tool.dead_letters()
+        assert "OSError('again')" in first.reason
+        assert [await tool.drop(first), await tool.drop(first)] == [True, False]
+        assert await tool.dead_letters() == [second]
+
+    def is_worth_it(error: Exception) -> bool:
+        return error.args == ("again",)
+
+    run("model", scenario)
+
+
+def version(name: str, module: str, *fields: Any) -> Any:
+    made = make_dataclass(name, [("order", str), *fields], frozen=True)
+    made.__module__ = module
+    return made
+
+
+Paid, Refunded = version("Paid", "old"), version("Refunded", "new")
+
+
+@pytest.mark.parametrize(("broker", "kind"), EVERY)
+def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
+    run: Any, broker: str, kind: str
+) -> None:
+    async def scenario(shop: Shop) -> None:
+        _, stop = await shop.start(kind, Paid)
+        key = "{}" if kind == "mailbox" else "ada"  # a mailbox has the options there
+        await (await shop.system()).publish(topic("jobs", Refunded), Refunded("7"), key=key)
+        await asyncio.sleep(1)
+        await stop()
+        tool = await operator(shop)
+        (letter,) = await tool.dead_letters()
+        assert (letter.key, letter.message) == (key, ("new:Refunded", b'{"order":"7"}'))
+        await shop.start(kind, Paid | Refunded)
+        await tool.resend(letter)
+        await asyncio.sleep(1)
+        assert shop.handled == [Refunded("7")]
+
+    run(broker, scenario)
+
+
+@pytest.mark.parametrize("broker", SERVERS)
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [
+        ("actor", (b"{", b'str\n"odd"')),
+        ("agent", (b"[1]", b"\xff\n")),
+        ("mailbox", (b"null", b'str\n"odd"')),
+        ("mailbox", (b'"{\\"odd\\": 1}"', b'str\n"odd"')),
+    ],
+)
+def test_a_malformed_entry_is_a_dead_letter(run: Any, broker: str, kind: str, fields: Any) -> None:
+    async def scenario(shop: Shop) -> None:
+        send, _ = await shop.start(kind)
+        tool = await operator(shop)
+        await tool.session.call(("append", "jobs", 0, *fields))
+        await send("after")
+        await asyncio.sleep(1)
+        (letter,) = await tool.dead_letters()
+        assert ("malformed" in letter.reason, shop.handled) == (True, ["after"])
+        ((entry,),) = await tool.session.call(
+            ("XRANGE", f"{tool.session.prefix}dead-letters", "-", "+")
+        )
+        assert tuple(entry[1][2:]) == fields
+
+    run(broker, scenario)
+
+
+@pytest.mark.parametrize("broker", ["memory", *SERVERS])
+def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> None:
+    async def scenario(shop: Shop) -> None:
+        tool, system = await operator(shop), await shop.system()
+        app = await shop.stack.enter_async_context(App("app", broker=shop.connect()))
+
+        async def first() -> None:
+            async for _ in app.topic("jobs", value_type=int).stream():  # in a group of its own
+                return
+
+        task = asyncio.create_task(first())
+        await asyncio.sleep(0.1)
+        for job in (*map(str, range(105)), 1):  # more than are listed in one call
+            await system.publish(topic("jobs", object), job)
+        await task
+        await asyncio.sleep(1)
+        letters = await tool.dead_letters()
+        assert [int(letter.message.data[1:-1]) for letter in letters] == [*range(105)]
+        with pytest.raises(LookupError, match="has no group"):
+            await tool.resend(letters[0])
+        assert await tool.dead_letters() == letters
+
+    run(broker, scenario)
+
+
+def test_an_event_that_is_sent_again_changes_tables(run: Any) -> None:
+    async def scenario(shop: Shop) -> None:
+        app = App("app", broker=(broker := shop.connect()))
+        sums, shop.fails = app.Table("sums", default=int), lambda number: number == 1
+
+        @app.agent(tries=1)
+        async def adds(stream: StreamT[int]) -> None:
+            async for number in stream:
+                sums["all"] += number
+                shop.handle(number)
+
+        async with app:
+            await adds.cast(1)
+            await adds.cast(10)
+            await asyncio.sleep(1)
+            shop.fails = lambda _: False
+            await broker.resend(*await broker.dead_letters())
+            await asyncio.sleep(1)
+            assert dict(sums) == {"all": 11}
+
+    run("memory", scenario)
+
+
+def test_a_test_context_does_not_wait_for_long_pauses(world: World) -> None:
+    async def body(_: ActorSystem) -> None:
+        app = App("app")
+
+        @app.agent(pause=spaced(3600))
+        async def inverts(stream: StreamT[int]) -> Any:
+            async for number in stream:
+                yield 1 / number
+
+        async with inverts.test_context() as agent:
+            await inverts.cast(0)
+            assert await asyncio.wait_for(agent.put(2), 2) == 0.5
+
+    world.run(body)
+
+
+def test_tries_and_pause_are_checked() -> None:
+    wrong: Any = 5
+    for make in (App("app").agent, lambda **it: Subscription(jobs, "a", **it)):  # pyright: ignore
+        with pytest.raises(TypeError, match=r"pause must be a Schedule, such as spaced\(5\)"):
+            make(pause=wrong)
+        with pytest.raises(ValueError, match="tries"):
+            make(tries=0)
+
+
+# ------------------------------------------------------------ deployments
+
+
+def test_a_class_may_move_and_gain_or_lose_a_field_with_a_default() -> None:
+    moved = version("Paid", "new", ("cents", int, 0))
+    assert Codec(moved).decode(Codec(Paid).encode(Paid("7"))) == moved("7")
+    assert Codec(Paid).decode(Codec(moved).encode(moved("7", 5))) == Paid("7")
+    for others in (Codec(moved, version("Paid", "bank")), Codec(Refunded)):
+        with pytest.raises(Undecodable, match="no type with this name"):
+            others.decode(Codec(Paid).encode(Paid("7")))
+
+
+@pytest.mark.parametrize("kind", CONSUMERS)
+def test_renames_reach_every_consumer(run: Any, kind: str) -> None:
+    async def scenario(shop: Shop) -> None:
+        await shop.start(kind, Refunded, {"old.Paid": Refunded})
+        await (await shop.system()).publish(topic("jobs", Paid), Paid("7"), key="{}")
+        await asyncio.sleep(1)
+        assert shop.handled == [Refunded("7")]
+
+    run("model", scenario)
+
+
+@dataclass(frozen=True)
+class Pay(Message[Paid]):  # type: ignore[valid-type]
+    order: str
+
+
+@dataclass(frozen=True)
+class Settle(Message[Refunded]):  # type: ignore[valid-type]
+    order: str
+
+
+class Till(Actor[Settle]):
+    def on_receive(self, message: Settle) -> Any:
+        return Refunded(message.order)
+
+
+def test_renames_reach_a_remote_actor_which_declares_its_type_and_the_reply(run: Any) -> None:
+    async def scenario(shop: Shop) -> None:
+        new = await shop.system(name="shop", renames={f"{__name__}.Pay": Settle})
+        await new.spawn(Till, "till")
+        old = await shop.system(renames={"new.Refunded": Paid})
+        assert await old.ask(ActorRef.at("redis://localhost/shop/till"), Pay("7")) == Paid("7")
+
+    run("model", scenario)
+
+
+# ------------------------------------------------------------ a full partition in memory
+
+
+def test_senders_wait_in_order_for_room_in_memory(caplog: pytest.LogCaptureFixture) -> None:
+    async def body(_: ActorSystem) -> None:
+        async with ActorSystem(broker=MemoryBroker(capacity=1)) as system:
+            slow = aiter(system.messages(Subscription(jobs, "slow")))
+            sends = [asyncio.create_task(system.publish(jobs, job)) for job in "abcde"]
+            await asyncio.sleep(11)
+            assert [each.done() for each in sends] == [True, False, False, False, False]
+            assert "has waited 10 s for the group slow" in caplog.text
+            sends[2].cancel()
+            assert [await anext(slow) for _ in range(3)] == ["a", "b", "d"]
+        with pytest.raises(RuntimeError, match="jobs is full"):
+            await sends[4]
+
+    LIVE.run(body)
+
+
+def test_a_full_partition_in_memory_may_reject(world: World) -> None:
+    async def body(_: ActorSystem) -> None:
+        async with ActorSystem(broker=MemoryBroker(capacity=1, overflow="reject")) as system:
+            async with system.messages(Subscription(jobs, "slow")):
+                await system.publish(jobs, "a")
+                with pytest.raises(MailboxFull):
+                    await system.publish(jobs, "b")
+
+    world.run(body)
