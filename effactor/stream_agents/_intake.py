@@ -158,7 +158,7 @@ class Attempts:
             raise error
         self._failed_at = None  # the event keeps its id if it is sent again
         for member, batch, number in events:
-            reason = self._tries.reason(batch.id_of(number), error)
+            reason = self._tries.reason(batch.id_of(number))
             member.give_up(batch, number, batch.messages[number][0], self.name, reason)
         intake.acknowledge(intake.taken, at_once=True)
 

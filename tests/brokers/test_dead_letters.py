@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field, make_dataclass
+from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
@@ -340,7 +341,8 @@ def test_a_test_context_does_not_wait_for_long_pauses(world: World) -> None:
 
 def test_tries_and_pause_are_checked() -> None:
     wrong: Any = 5
-    for make in (App("app").agent, lambda **it: Subscription(jobs, "a", **it)):  # pyright: ignore
+    makers: list[Any] = [App("app").agent, partial(Subscription, jobs, "workers")]
+    for make in makers:
         with pytest.raises(TypeError, match=r"pause must be a Schedule, such as spaced\(5\)"):
             make(pause=wrong)
         with pytest.raises(ValueError, match="tries"):
@@ -417,9 +419,9 @@ def test_senders_wait_in_order_for_room_in_memory(caplog: pytest.LogCaptureFixtu
 def test_a_full_partition_in_memory_may_reject(world: World) -> None:
     async def body(_: ActorSystem) -> None:
         async with ActorSystem(broker=MemoryBroker(capacity=1, overflow="reject")) as system:
-            async with system.messages(Subscription(jobs, "slow")):
-                await system.publish(jobs, "a")
-                with pytest.raises(MailboxFull):
-                    await system.publish(jobs, "b")
+            await system.messages(Subscription(jobs, "slow")).aclose()
+            await system.publish(jobs, "a")
+            with pytest.raises(MailboxFull):
+                await system.publish(jobs, "b")
 
     world.run(body)

@@ -15,7 +15,14 @@ from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow
-from effactor.errors import AskCancelled, AskLost, MessageDropped, Unhandled
+from effactor.errors import (
+    AskCancelled,
+    AskLost,
+    HandlerFailed,
+    MessageDropped,
+    Undecodable,
+    Unhandled,
+)
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries, topic
 from effactor_interpreters.brokers.redis.broker import RedisBroker
@@ -62,9 +69,13 @@ class MailboxConsumer(GroupConsumer):
     @override
     async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
         cell, system = self._cell, self._cell.system
-        about = decode(str(batch.messages[number][1]))
-        streams = "ask_stream" in about
-        ask, sent = about.pop("ask_stream" if streams else "ask", ""), about.pop("sent", None)
+        try:
+            about = decode(str(batch.messages[number][1]), type=dict[str, Any])
+            streams = "ask_stream" in about
+            ask, sent = about.pop("ask_stream" if streams else "ask", ""), about.pop("sent", None)
+            options = SendOptions(**about)
+        except (TypeError, ValueError) as error:
+            raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
         request = self._take_ask(ask)
         if request is not None and request.envelope is not None:
             envelope, reply = request.envelope, request.reply
@@ -78,7 +89,7 @@ class MailboxConsumer(GroupConsumer):
                     reply.set_exception(MessageDropped(cell.full_path, message, reason))
                     return
             kind: Any = "ask" if ask else "tell"
-            envelope = MessageEnvelope(cell, message, kind, None, SendOptions(**about), None)
+            envelope = MessageEnvelope(cell, message, kind, None, options, None)
             if sent is not None:
                 envelope.sent -= system.world.now().timestamp() - sent
         envelope.come_as(batch.id_of(number), batch.lease)
@@ -135,7 +146,7 @@ class _Outcome:
     def handler_failed(self, error: BaseException) -> None:
         """Settle with what the handler raised. A tell is tried again, and an ask is not."""
         if self._reply is None:
-            self.ended.set_exception(error)
+            self.ended.set_exception(HandlerFailed(self._cell.full_path, self._message, error))
             return
         is_heard = self._is_local and self._is_awaited
         if not is_heard and not is_declared(self._message, error):

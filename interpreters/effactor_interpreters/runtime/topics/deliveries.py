@@ -155,6 +155,7 @@ class Tries:
     def __init__(self, member: Deliveries, before: int) -> None:
         self.member: Final = member
         self.count = before
+        self._last = ""  # the last error
         self._state = member.rules.pause.begin()
         self._began = member.system.loop.time()
 
@@ -162,12 +163,12 @@ class Tries:
         """Log a failure. Return the seconds until the next try, or None if there is none."""
         system, rules = self.member.system, self.member.rules
         self.count += 1
-        text, details = "%s: %s failed, attempt %d of %d: %s", quoted(error)
+        cause = error.cause if isinstance(error, HandlerFailed) else error
+        text, self._last = "%s: %s failed, attempt %d of %d: %s", quoted(cause)
         trace = None if isinstance(error, AskFailed) else error
-        system.log.warning(text, who, what, self.count, rules.tries, details, exc_info=trace)
+        system.log.warning(text, who, what, self.count, rules.tries, self._last, exc_info=trace)
         if self.count >= rules.tries:
             return None
-        cause = error.cause if isinstance(error, HandlerFailed) else error
         chance = system.world.random.random() if rules.pause.needs_chance else 0.0
         decision = rules.pause.decide(self._state, cause, system.loop.time() - self._began, chance)
         if decision is None:
@@ -175,6 +176,6 @@ class Tries:
         seconds, self._state = decision
         return seconds
 
-    def reason(self, name: str, error: Exception) -> str:
+    def reason(self, name: str) -> str:
         """Say why the message of this id is given up."""
-        return f"{name} failed {self.count} times, the last time with {quoted(error)}"
+        return f"{name} failed {self.count} times, the last time with {self._last}"

@@ -141,8 +141,7 @@ class GroupConsumer:
                     name = batch.id_of(number)
                     seconds = tries.failed(cell.full_path, f"handling {name}", error)
                     if seconds is None or isinstance(error, Unhandled | Undecodable):
-                        reason = tries.reason(name, error)
-                        member.give_up(batch, number, found[0], cell.full_path, reason)
+                        member.give_up(batch, number, found[0], cell.full_path, tries.reason(name))
                         return True
                 if is_its and isinstance(error, AskTimeout):
                     # Its lease has ended, and other members may take the message meanwhile.
