@@ -175,6 +175,17 @@ class RegistryStore(ABC):
     def serve(self, system: Any) -> None:  # noqa: B027 - few need it
         """Store the system of the actors."""
 
+    def holds(self, key: str) -> bool:
+        """Tell whether this process still has the actor. If not, `on_stopped` does not run.
+
+        Args:
+            key: The key.
+
+        Returns:
+            True, unless the store is exclusive and another process may have the actor.
+        """
+        return True
+
     @abstractmethod
     async def put(self, key: str) -> None:
         """Add a key. If the key exists, nothing changes.

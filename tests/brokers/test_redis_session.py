@@ -421,8 +421,7 @@ def test_a_blocked_event_loop_is_no_silent_connection(caplog: pytest.LogCaptureF
         async with ActorSystem(broker=RedisBroker(RedisModel(delay=lambda: 0.1))) as system:
             publishing = asyncio.ensure_future(system.publish(jobs, 1))
             await asyncio.sleep(0.15)
-            time = loop.time
-            loop.time = lambda: time() + 8
+            loop._now += 8
             await publishing
 
     run(main())

@@ -33,7 +33,7 @@ from effactor.errors import (
     Unencodable,
     Unhandled,
 )
-from effactor.interpreters import RedisBroker
+from effactor.interpreters import RedisBroker, RedisMailbox
 
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run
@@ -135,26 +135,20 @@ def test_an_ask_reaches_another_process_and_its_failures_come_back(run: Run) -> 
     assert failure.target == INVENTORY
 
 
-def test_items_of_a_stream_come_with_credits_and_leaving_ends_its_handler(run: Run) -> None:
+def test_ask_stream_names_the_way_out_and_ask_gives_the_items(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with (
-            ActorSystem("shop", broker=connect()) as shop,
+            ActorSystem("shop", broker=(broker := connect())) as shop,
             ActorSystem("web", broker=connect()) as web,
         ):
-            actor = Inventory()
-            await shop.spawn(lambda: actor, "inventory")
-            inventory = await web.get_actor(INVENTORY)
-            whole = [item async for item in inventory.ask_stream(List(40), credits=3)]
-            actor.log.clear()
-            async for item in inventory.ask_stream(List(1000), credits=3):
-                if item == "item 5":
-                    break
-            await asyncio.sleep(5)
-            return whole, len(actor.log)
+            await shop.spawn(Inventory, "inventory")
+            stored = await shop.spawn(Inventory, mailbox=RedisMailbox(broker, "box"))
+            for inventory in await web.get_actor(INVENTORY), stored:
+                with pytest.raises(Exception, match="ask_stream does not work over Redis; use ask"):
+                    await anext(inventory.ask_stream(List(2)))
+                assert await inventory.ask(List(2)) == ["item 0", "item 1"]
 
-    whole, produced = run(scenario)
-    assert whole == [f"item {number}" for number in range(40)]
-    assert 6 <= produced <= 6 + 3 + 3  # those on their way, and one or two in hand
+    run(scenario)
 
 
 def test_a_later_system_of_the_same_name_stays_in_reach(run: Run) -> None:
@@ -210,8 +204,9 @@ def test_nobody_there_is_said_at_once(run: Run) -> None:
         ):
             await shop.spawn(Inventory, "inventory")
             nearly = f"{SERVER}/shop/inventry"
-            with pytest.raises(ActorNotFound, match="did you mean /inventory"):
+            with pytest.raises(ActorNotFound, match="inventry") as not_found:
                 await web.get_actor(nearly)
+            assert "inventory" not in str(not_found.value)
             found = await web.run_free(free_lookup(nearly).attempt())
             assert isinstance(found.failure(), ActorNotFound)
             errors: list[str] = []
@@ -224,9 +219,19 @@ def test_nobody_there_is_said_at_once(run: Run) -> None:
             return errors, [letter.reason for letter in web.dead_letters]
 
     (missing, no_system), letters = run(scenario)
-    assert "does not exist (did you mean /inventory?)" in missing
+    assert missing.startswith("/shop/inventry does not exist; the message")  # and no other name
     assert "no process has a system named 'store'" in no_system
     assert letters == ["is unreachable: no process has a system named 'store'"]
+
+
+async def test_among_many_actors_a_missing_one_is_compared_with_none(
+    system: ActorSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for number in range(50):
+        await system.spawn(Inventory, f"session-{number}")
+    monkeypatch.delattr("difflib.get_close_matches")
+    await system.tell(ActorRef[Any].at("/session-50"), Wait(0))
+    assert [letter.reason for letter in system.dead_letters] == ["does not exist"]
 
 
 def test_two_systems_of_one_name_are_told_apart_by_nobody(run: Run) -> None:
@@ -351,24 +356,6 @@ def test_errors_of_python_and_effactor_come_back_as_they_were_raised(run: Run) -
         (repr(each), str(each)) for each in ERRORS[:-1]
     ]
     assert (type(escaped), str(escaped)) == (ValueError, r"a file name that is no text: \udcff")
-
-
-def test_a_stream_is_not_overtaken_by_the_next_message(run: Run) -> None:
-    async def scenario(connect: Connect) -> Any:
-        async with (
-            ActorSystem("shop", broker=connect()) as shop,
-            ActorSystem("web", broker=connect()) as web,
-        ):
-            actor = Inventory()
-            await shop.spawn(lambda: actor, "inventory")
-            inventory = await web.get_actor(INVENTORY)
-            items: Any = inventory.ask_stream(List(1))
-            items.send()
-            await inventory.ask(Wait(0))
-            await items.aclose()
-            return actor.log
-
-    assert run(scenario) == [0, "ended"]
 
 
 def test_a_tell_without_waiting_is_confirmed_before_the_system_ends(run: Run) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 CLERK: ActorRef[Any] = ActorRef.at("redis://localhost/shop/clerk")
 
 
-class Clerk(Actor[int | str]):
+class Clerk(Actor[int]):
     def __init__(self) -> None:
         self.count = 0
 
@@ -31,12 +31,6 @@ class Clerk(Actor[int | str]):
         self.count += 1
         await asyncio.sleep(message)
         return self.count
-
-    @handler
-    async def spell(self, message: str) -> AsyncIterator[str]:
-        for letter in message:
-            await asyncio.sleep(1)
-            yield letter
 
 
 class Network:
@@ -111,7 +105,7 @@ def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World, later: floa
             await asyncio.sleep(1)
             told = asyncio.ensure_future(web.tell(CLERK, 0))
             with pytest.raises(AskLost):
-                await web.ask(CLERK, "abc")
+                await web.ask(CLERK, 3)
             server.start()
             await shop.cut(later)  # the receiver connects after the sender
             await told
@@ -135,33 +129,6 @@ def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World)
 
     first, second = world.run(scenario)
     assert (type(first), second) == (ActorStopped, 2)
-
-
-def test_a_stream_with_a_lost_item_fails(world: World) -> None:
-    async def scenario(_: ActorSystem) -> list[str]:
-        server, letters = RedisModel(), list[str]()
-        async with process("shop", server), process("web", web_network := Network(server)) as web:
-            items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
-            letters.append(await anext(items))
-            await asyncio.sleep(0.1)
-            await web_network.cut(1.5)  # the next item waits at the server
-            server.stop(forgets=True)
-            server.start()
-            with pytest.raises(AskLost):
-                letters.append(await anext(items))
-        return letters
-
-    assert world.run(scenario) == ["a"]
-
-
-async def test_a_stream_whose_consumer_is_dead_does_not_block_its_actor(world: World) -> None:
-    server = RedisModel()
-    async with process("shop", server) as shop, process("web", away := Network(server)) as web:
-        items = (await web.get_actor(CLERK.path)).ask_stream("abcdef", credits=1)
-        await anext(items)
-        outage = asyncio.ensure_future(away.cut(60))
-        assert await shop.ask(CLERK, 0, timeout=20) == 1
-        await outage
 
 
 async def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> None:

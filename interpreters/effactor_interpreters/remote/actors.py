@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from functools import lru_cache, partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.actors._remote_address import RemoteAddress, remote_address
-from effactor.errors import ActorNotFound, ActorStopped, AskLost, MailboxFull, ServerFull
+from effactor.errors import ActorNotFound, MailboxFull, ServerFull
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import CONNECTING, encode
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.remote.encoding import write, write_options
 from effactor_interpreters.remote.hosted import HostedActors
 from effactor_interpreters.remote.pending import PendingRequests, Request
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY, UNDELIVERED, arrived
-from effactor_interpreters.runtime.messages.replies import handler_failed, settle, when_settled
-from effactor_interpreters.runtime.virtual.activation import forward
+from effactor_interpreters.runtime.messages.replies import handler_failed, when_settled
 
 if TYPE_CHECKING:
     from asyncio import Future
+    from collections.abc import Callable
 
     from effactor.actors._ref import ActorRef
     from effactor.topics._broker import Broker
@@ -36,6 +36,11 @@ _PAUSE: Final = 0.5
 """Seconds until it is looked again which process has a system."""
 
 _MOST_CELLS: Final = 10_000
+
+NO_STREAM: Final = (
+    "ask_stream does not work over Redis; use ask, which returns all items as a list, or publish "
+    "the items to a topic"
+)
 
 
 class _Sending(NamedTuple):
@@ -78,6 +83,7 @@ class RemoteActors:
         """Begin; *codec* knows types that messages do not declare."""
         self.hosted: Final = HostedActors(session, codec)
         self.pending: Final = PendingRequests(session, codec)
+        self.searches: Final[set[asyncio.Task[None]]] = set()  # for virtual actors, with messages
         self._session = session
         self._codec = codec
         self._cells: dict[tuple[System, str], RemoteCell] = {}
@@ -110,7 +116,7 @@ class RemoteActors:
                 )
             if len(self._cells) >= _MOST_CELLS:
                 self._cells.clear()  # they are made again when needed
-            cell = self._cells[system, path] = RemoteCell(self, system, path)
+            cell = self._cells[system, path] = RemoteCell(self.send, system, path)
         return cell
 
     async def lookup(self, system: System, path: str) -> ActorRef[Any]:
@@ -121,23 +127,29 @@ class RemoteActors:
         """
         cell = self.cell(system, path)
         found: Future[Any] = system.loop.create_future()
-        self._send(None, path, found, {"what": "lookup"}, b"")
-        nearest = await found
-        if nearest is not None:
-            raise ActorNotFound(path, tuple(nearest))
+        self._send(Request(self.pending.number(), path, None, found), {"what": "lookup"}, b"")
+        if not await found:
+            raise ActorNotFound(path, ())
         return cell.ref
 
     async def finish(self) -> None:
-        """Wait for the confirmations of tells and the ends of streams, then give up all others."""
-        requests, replies = self.pending.requests, self.hosted.open
-        waits = [each.reply for each in requests.values() if each.is_tell]
-        waits += [each.task for each in replies.values() if each.task is not None]
-        if waits:
-            await asyncio.wait(waits, timeout=CONNECTING)
+        """Wait for the confirmations of tells, then give up all others."""
+        requests, session = self.pending.requests, self._session
+        with suppress(TimeoutError, OSError):
+            async with asyncio.timeout(CONNECTING):
+                while waits := self.searches or [r.reply for r in requests.values() if r.is_tell]:
+                    await asyncio.wait(waits)
+                    await asyncio.sleep(0)  # until they are taken out
+                if session.presence.is_valid:  # what has come for its systems still gets a reply
+                    (last,) = await session.call(("send", session.process, "begin", ""))
+                    await session.inbox.heard(last or b"0-0")
+        for search in self.searches:
+            search.cancel()
         for request in list(requests.values()):
             self.pending.lose(request)
-        for reply in list(replies.values()):
-            reply.cancel()
+        await asyncio.gather(*self.searches, return_exceptions=True)
+        for reply in list(self.hosted.open.values()):
+            reply.leave(cancels=True)
         for way in self._ways.values():
             if way.pause is not None:
                 way.pause.cancel()
@@ -145,54 +157,47 @@ class RemoteActors:
 
     # ------------------------------------------------------------ sending
 
-    def send(self, envelope: MessageEnvelope) -> None:
-        """Send a message to another process.
+    def send(
+        self, envelope: MessageEnvelope, process: str = "", again: Callable[[], None] | None = None
+    ) -> None:
+        """Send a message to another process. For a virtual actor, see `Request` for the arguments.
 
         Raises:
             Unencodable: If a told message cannot travel. An ask fails with this error.
         """
-        message, reply, path = envelope.message, envelope.reply, envelope.cell.full_path
+        message, path = envelope.message, envelope.cell.full_path
+        what, reply = "ask", envelope.reply
+        if reply is None:
+            what, reply = "tell" if envelope.may_wait else "tell_nowait", envelope.under_way
         try:
+            if envelope.stream is not None:
+                raise RuntimeError(f"{path} runs in another process, and {NO_STREAM}")
             unsent = self._session.unsent + sum(len(way.waiting) for way in self._ways.values())
             if unsent > MOST_UNSENT:
                 raise MailboxFull(path, message, MOST_UNSENT)
             name, data = write(message, self._codec)
-            options = write_options(envelope.options, self._codec)
+            # With its id: a persistent actor knows the message again, wherever it has been.
+            options = write_options(envelope.options, self._codec) | {"id": envelope.id}
         except Exception as error:
-            if reply is None:
+            if what != "ask" and again is None:  # else its sender has gone on
                 raise
             if isinstance(error, MailboxFull):
                 reply.set_exception(error)
             else:
                 handler_failed(reply, error)
             return
-        about: dict[str, Any] = {"what": "ask", "type": name, "options": options}
-        if reply is None:
-            about["what"] = "tell" if envelope.may_wait else "tell_nowait"
-            reply = envelope.under_way = envelope.cell.system.loop.create_future()
-            reply.add_done_callback(partial(_told, envelope))
-        elif envelope.stream is not None:
-            about |= {"what": "ask_stream", "ahead": envelope.stream.credits}
+        about: dict[str, Any] = {"what": what, "type": name, "options": options}
         if envelope.limit is not None:
             about["seconds"] = max(0.0, envelope.limit - envelope.cell.system.time())
-        self._send(envelope, path, reply, about, data)
+        request = Request(self.pending.number(), path, envelope, reply, process, again)
+        self._send(request, about, data)
 
-    def _send(
-        self,
-        envelope: MessageEnvelope | None,
-        path: str,
-        reply: Any,
-        about: dict[str, Any],
-        data: bytes,
-    ) -> None:
-        _, system, about["path"] = _parts(path)
-        about["system"], _, process = system.partition("@")
-        request = Request(self.pending.number(), path, envelope, reply)
+    def _send(self, request: Request, about: dict[str, Any], data: bytes) -> None:
+        _, system, path = _parts(request.path)
+        about |= {"system": system, "path": path, "may_move": request.again is not None}
         self.pending.requests[request.number] = request
-        when_settled(reply, partial(self.pending.withdraw, request))
-        way = self._ways.get(system)
-        if way is None:
-            way = self._ways[system] = _Way(process)
+        when_settled(request.reply, partial(self.pending.withdraw, request))
+        way = _Way(request.process) if request.process else self._ways.setdefault(system, _Way(""))
         way.waiting.append(_Sending(request, encode(about), data))
         self._go_on(system, way)
 
@@ -204,18 +209,15 @@ class RemoteActors:
                 self._look(name, way)
             return
         waiting, way.waiting = way.waiting, []
-        if len(waiting) > 1:
-            waiting.sort(key=lambda each: each.place)
-        for sending in waiting:
+        for sending in sorted(waiting, key=lambda each: each.place):
             request, header, data = sending
             if request.reply.done():
                 continue
             if sending.place < way.accepted:
-                reason = "was unreachable, and has received later messages since"
-                request.reply.set_exception(ActorStopped(request.path, request.message, reason))
+                request.fail("was unreachable, and has received later messages since")
                 continue
             request.process = way.process
-            command = "send", way.process, "message", request.number, header, data
+            command = "send_to_system", name, way.process, "message", request.number, header, data
             read = partial(way.note_result, sending)
             sent = self._session.call(command, adds=True, volatile=True, read=read)
             sent.add_done_callback(partial(self._sent, name, way, sending))
@@ -253,64 +255,32 @@ class RemoteActors:
 
     def _sent(self, name: str, way: _Way, sending: _Sending, result: Future[Any]) -> None:
         """Learn whether the process was still there."""
-        request = sending.request
-        if isinstance(result.exception(), ServerFull):
-            request.process = ""
-            if not request.reply.done():
-                request.reply.set_exception(result.exception())
-        elif result.exception() is not None:
-            request.process = ""
-            way.waiting.append(sending)
-            self._give_up(way, f"is unreachable: {result.exception()}")
-        elif not result.result():
-            if request.reply.done():
-                return
-            if "@" in name:
-                self._ways.pop(name, None)
-                self._come_back(request)
-                return
+        request, error = sending.request, result.exception()
+        if request.reply.done() or (error is None and result.result()):
+            return
+        request.process = ""
+        if isinstance(error, ServerFull):
+            request.reply.set_exception(error)
+        elif error is not None:
+            request.fail(f"is unreachable: {error}")
+        elif request.again is not None:
+            del self.pending.requests[request.number]
+            request.again()
+        else:
             way.waiting.append(sending)
             way.process = ""
             self._go_on(name, way)
-
-    def _come_back(self, request: Request) -> None:
-        """Let a virtual actor start here, whose process is gone."""
-        envelope = request.envelope
-        assert envelope is not None
-        if self.pending.requests.pop(request.number, None) is None:
-            return
-        try:
-            forward(envelope.cell.system.activations.at(_parts(request.path).path), envelope)
-        except Exception as error:  # of its constructor, or of a system that has ended
-            handler_failed(request.reply, error)
-        else:
-            if request.is_tell:
-                request.reply.set_result(None)
 
     def _give_up(self, way: _Way, reason: str) -> None:
         """Let all that waits fail."""
         waiting, way.waiting, way.since = way.waiting, [], None
         for request, _, _ in waiting:
-            if not request.reply.done():
-                request.reply.set_exception(ActorStopped(request.path, request.message, reason))
+            request.fail(reason)
 
 
 def reached_by(broker: Broker) -> RemoteActors | None:
     """Return the actors that a broker reaches; None if it carries topics alone."""
     return RemoteActors.of(broker) if isinstance(broker, RedisBroker) else None
-
-
-def _told(envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
-    """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process."""
-    error = None if confirmed.cancelled() else confirmed.exception()
-    if not isinstance(error, ActorStopped | AskLost):
-        arrived(envelope, confirmed)
-        return
-    reason, why = "its process did not confirm the message, which may be lost", UNDELIVERED
-    if isinstance(error, ActorStopped):
-        reason, why = error.reason, NOBODY
-    envelope.cell.system.dead_letter(envelope.message, error.target, reason, why)
-    settle(envelope.room)
 
 
 @lru_cache(maxsize=_MOST_CELLS)

@@ -2,25 +2,32 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Never, final
 
 from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
+from effactor.errors import ActorStopped, AskLost
 from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.messages import replies
+from effactor_interpreters.runtime.messages.dead_letters import NOBODY, UNDELIVERED, arrived
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.states import SUSPENDED
 
 if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Callable
+
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.system.system import System
+
+    Send = Callable[[MessageEnvelope], None]
 
 
 class _Elsewhere(Actor[Any]):
@@ -32,16 +39,18 @@ class _Elsewhere(Actor[Any]):
 class RemoteCell(Cell):
     """An actor in another process: it can be asked and told, and nothing else."""
 
-    __slots__ = ("_actors", "_empty", "_path")
+    __slots__ = ("_empty", "_path", "_send")
 
     is_elsewhere = True
 
-    def __init__(self, actors: RemoteActors, system: System, path: str) -> None:
+    def __init__(self, send: Send, system: System, path: str, kind: Any = _Elsewhere) -> None:
+        """Begin; *kind* is the class of a virtual actor, by which its messages are decoded."""
         super().__init__(system, _Elsewhere(), None, path)
         self.state = SUSPENDED  # for ever: nothing is handled here
         binding: Any = _RemoteBinding(self)
         self.ref: ActorRef[Any] = ActorRef(path, None, binding)
-        self._actors: Final = actors
+        self.behavior = kind.__effactor_behavior__
+        self._send: Final = send
         self._path: Final = path
         self._empty: Final = Cell(system, self.actor, None, path)
 
@@ -59,10 +68,12 @@ class RemoteCell(Cell):
     @override
     def accept(self, item: Any) -> None:
         """Send a message to the other process."""
-        if type(item) is MessageEnvelope:
-            self._actors.send(item)
-        else:
+        if type(item) is not MessageEnvelope:
             raise _only_messages(self._path)
+        if item.reply is None and item.under_way is None:
+            item.room, item.under_way = None, self.system.loop.create_future()
+            item.under_way.add_done_callback(partial(_told, self, item))
+        self._send(item)
 
     @override
     async def tell(self, message: Any, options: SendOptions | None = None) -> None:
@@ -76,9 +87,8 @@ class RemoteCell(Cell):
         envelope = tell_in_envelope(self, message, options, "tell")
         if envelope.under_way is not None:
             envelope.room = replies.new_reply(self, replies.ROOM_OF, fiber, replies.RoomWait)
-            replies.when_settled(
-                envelope.room, envelope.under_way.cancel
-            )  # if the sender leaves first
+            # If the sender leaves first.
+            replies.when_settled(envelope.room, envelope.under_way.cancel)
         return envelope.room
 
     @override
@@ -98,8 +108,21 @@ class RemoteCell(Cell):
         raise _only_messages(self._path)
 
 
-_ASKING: Final = frozenset({"ask", "ask_nowait", "ask_stream", "ask_threadsafe"})
-_SENDING: Final = _ASKING | {"tell", "tell_nowait", "tell_threadsafe"}
+def _told(cell: Cell, envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
+    """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process.
+
+    A virtual actor is never gone, so a sender that waits gets the error.
+    """
+    error = None if confirmed.cancelled() else confirmed.exception()
+    is_virtual = cell.behavior is not _Elsewhere.__effactor_behavior__
+    if (is_virtual and envelope.room is not None) or not isinstance(error, ActorStopped | AskLost):
+        arrived(envelope, confirmed)
+        return
+    reason, why = "its process did not confirm the message, which may be lost", UNDELIVERED
+    if isinstance(error, ActorStopped):
+        reason, why = error.reason, NOBODY
+    cell.system.dead_letter(envelope.message, error.target, reason, why)
+    replies.settle(envelope.room)
 
 
 @final
@@ -110,7 +133,7 @@ class _RemoteBinding:
         self._cell = cell
 
     def __getattr__(self, name: str) -> Any:
-        if name in _SENDING:
+        if name.startswith(("ask", "tell")):
             return getattr(self._cell, name)
         if name == "system":  # so the runtime finds the actor by its address
             raise AttributeError(name)

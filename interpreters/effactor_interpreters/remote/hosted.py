@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 from functools import partial
-from math import inf
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.errors import ActorStopped, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.client import decode
-from effactor_interpreters.brokers.redis.inbox import BEATS
 from effactor_interpreters.remote.encoding import codec_of, write_error, write_reply
+from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -24,7 +21,6 @@ if TYPE_CHECKING:
     from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -40,12 +36,8 @@ class RemoteReply:
         self.number = number
         self.message: Any = None
         self.cell: Cell | None = None  # which has the message
-        self.token: CancellationToken | None = None
-        self.task: asyncio.Task[None] | None = None  # which takes the items of a stream
-        self._sent = 0  # how many of them
-        self._taken = 0  # how many of them the consumer has taken
-        self._reminded: asyncio.Event | None = None
-        self._missed = 0  # reminders since the last one
+        self.token: Final = CancellationToken()
+        self.may_move: bool = False  # whether the sender can find the actor in another process
         self._session = session
         self._codec = codec
         self._is_over = False
@@ -59,15 +51,12 @@ class RemoteReply:
         """Call *function* when it is settled."""
         self._undo.append(function)
 
-    def _send(self, kind: str, data: bytes) -> None:
-        to = self.number.partition("/")[0]
-        self._session.send(("send", to, "reply", self.number, kind, data), once=True)
-
     def finish(self, kind: str, data: bytes = b"") -> None:
         """Send the last reply, unless the sender has stopped waiting."""
         if not self._is_over:
             self._over()
-            self._send(kind, data)
+            to = self.number.partition("/")[0]
+            self._session.send(("send", to, "reply", self.number, kind, data), once=True)
 
     def _over(self) -> None:
         self._is_over = True
@@ -85,7 +74,11 @@ class RemoteReply:
 
     def set_exception(self, error: BaseException) -> None:
         """Send the reason why there is no reply."""
-        self.finish("refused", write_error(self.message, error, self._codec))
+        is_closing = self.may_move and self.cell is not None and self.cell.system.closing
+        if is_closing and type(error) is ActorStopped and not error.delivered:
+            self.finish("moved")
+        else:
+            self.finish("refused", write_error(self.message, error, self._codec))
 
     def handler_failed(self, error: BaseException) -> None:
         """Send what the handler raised."""
@@ -99,62 +92,13 @@ class RemoteReply:
                 return
         self.finish("raised", write_error(self.message, error, self._codec))
 
-    def leave(self) -> bool:
-        """Note that the sender has stopped waiting. A handler that has started continues."""
-        if self._is_over:
-            return False
+    def leave(self, *, cancels: bool) -> None:
+        """Note that the sender has stopped waiting. Only if it *cancels* does a handler end."""
         self._over()
         if self.cell is not None:
             self.cell.system.world.asker_left(self.cell)
-        return True
-
-    def cancel(self, msg: Any = None) -> bool:
-        """Cancel the handler."""
-        if not self.leave():
-            return False
-        if self.task is not None:
-            self.task.cancel()
-        if self.token is not None:
+        if cancels:
             self.token.cancel("the asker has stopped waiting")
-        return True
-
-    # ------------------------------------------------------------ streams
-
-    def remind(self, taken: int) -> None:
-        """Learn that the sender still waits, and how many items it has taken."""
-        if self._sent > taken == self._taken:
-            self._send(f"sent {self._sent}", b"")  # so that the sender notices a lost item
-        self._taken, self._missed = taken, 0
-        if self._reminded is not None:
-            self._reminded.set()
-
-    def miss_reminder(self) -> None:
-        """Learn that a reminder is due. A stream ends if its consumer's process counts as dead."""
-        self._missed += 1
-        if self.task is not None and self._missed > BEATS:
-            self.finish("lost")
-            self.task.cancel()
-
-    def ask_stream(self, cell: Cell, options: SendOptions, ahead: int) -> None:
-        """Ask an actor, and send its items, at most *ahead* more than the consumer has taken."""
-        stream = ask_stream(cell, self.message, inf, 1, options)
-        stream.send()  # now, before the next message of the same sender
-        name = f"replies of {cell.full_path}"
-        self.task = asyncio.create_task(self._send_items(stream, ahead), name=name)
-        self.task.add_done_callback(lambda _: stream.close())
-
-    async def _send_items(self, stream: ReplyStream, ahead: int) -> None:
-        try:
-            async for item in stream:
-                while self._sent - self._taken >= ahead:
-                    self._reminded = asyncio.Event()
-                    await self._reminded.wait()
-                self._send(f"item {self._sent}", write_reply(self.message, item, self._codec))
-                self._sent += 1
-        except Exception as error:
-            self.handler_failed(error)
-        else:
-            self.finish(f"end {self._sent}")
 
 
 @final
@@ -169,31 +113,19 @@ class HostedActors:
         self.open: Final[dict[str, RemoteReply]] = {}  # requests without a reply yet, by number
         session.inbox.receivers["message"] = self._received
         session.inbox.receivers["leave"] = self._left
-        session.inbox.receivers["cancel"] = self._cancelled
         session.inbox.receivers["pending"] = self._reminded
-        session.renewals.append(self._renew)
-        session.beats.append(self._miss_reminders)
-        session.presence.expirations.append(self._miss_reminders)
 
     def add(self, system: System) -> Callable[[], None]:
         """Let others reach the actors of a system, until the result is called."""
         self._systems[system.name] = system
-        self._name("SADD", system.name)
+        self._session.enter(f"system:{system.name}")
 
         def remove() -> None:
             if self._systems.get(system.name) is system:  # and not a later one of this name
                 del self._systems[system.name]
-                self._name("SREM", system.name)
+                self._session.leave(f"system:{system.name}")
 
         return remove
-
-    def _name(self, command: str, name: str) -> None:
-        session = self._session
-        session.send((command, f"{session.prefix}system:{name}", session.process))
-
-    def _renew(self) -> None:
-        for name in self._systems:
-            self._name("SADD", name)
 
     def reply_to(self, number: str) -> RemoteReply:
         """Return the reply object for a request of another process."""
@@ -211,15 +143,20 @@ class HostedActors:
 
     def _serve(self, about: dict[str, Any], data: bytes, reply: RemoteReply) -> None:
         system, path = self._systems.get(about["system"]), about["path"]
-        if system is None:
+        cell, reply.may_move = system and system.cells.get(path), about["may_move"]
+        if reply.may_move and cell is not None and cell.system.closing:
+            # It stops now, and not in its turn: a handler here may wait for the sender.
+            call_when_stopped(cell, lambda _: reply.finish("moved"))
+            cell.system.stop_cell(cell, "graceful")
+        elif reply.may_move and (system is None or system.closing):
+            reply.finish("moved")
+        elif system is None:
             reason = "belongs to a system that was shut down"
             reply.set_exception(ActorStopped(f"/{about['system']}{path}", None, reason))
-            return
-        cell = system.cells.get(path) or system.activations.at(path)
-        if about["what"] == "lookup":
-            reply.set_result(None if cell is not None else list(system.nearest(path)))
-        elif cell is None:
-            reply.set_exception(system.missing(path, None))
+        elif about["what"] == "lookup":
+            reply.set_result((cell or system.activations.at(path)) is not None)
+        elif (cell := cell or system.activations.at(path)) is None:
+            reply.set_exception(system.missing(path, None, suggests=False))
         else:
             reply.message, reply.cell = self._decode(cell, Encoded(about["type"], data)), cell
             deliver = _tell if about["what"].startswith("tell") else _ask
@@ -232,31 +169,20 @@ class HostedActors:
         except Undecodable as error:
             raise Undecodable(*encoded, f"{error.reason}; {_DECLARE}") from None
 
-    def _left(self, number: bytes) -> None:
+    def _left(self, number: bytes, _field: bytes, cancels: bytes) -> None:
         if (reply := self.open.get(number.decode())) is not None:
-            reply.leave()
-
-    def _cancelled(self, number: bytes) -> None:
-        if (reply := self.open.get(number.decode())) is not None:
-            reply.cancel()
-
-    def _miss_reminders(self) -> None:
-        for reply in list(self.open.values()):
-            reply.miss_reminder()
+            reply.leave(cancels=cancels == b"1")
 
     def _reminded(self, pending: bytes) -> None:
-        """Learn for which requests a sender waits, and how many of their items it has taken."""
-        for number, taken in decode(pending).items():
-            if number in self.open:
-                self.open[number].remind(taken)
-            else:
+        """Learn for which requests a sender waits."""
+        for number in decode(pending):
+            if number not in self.open:
                 self.reply_to(number).finish("lost")
 
 
 def _tell(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
     """Put a message into the mailbox, and confirm it when it is there."""
-    options = SendOptions(**about["options"]) if about["options"] else None
-    room = None
+    options, room = SendOptions(**about["options"]), None
     if about["what"] == "tell":
         room = cell.send(reply.message, options, None)
     else:
@@ -277,13 +203,8 @@ def _confirm(reply: RemoteReply, room: Future[None]) -> None:
 
 
 def _ask(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
-    system, reply.token = cell.system, CancellationToken()
     options = SendOptions(**about["options"], cancellation=reply.token)
-    if about["what"] == "ask_stream":
-        reply.ask_stream(cell, options, about["ahead"])
-        return
-    seconds = about.get("seconds")
-    limit = None if seconds is None else system.time() + seconds
+    limit = cell.system.time() + about["seconds"] if "seconds" in about else None
     envelope = MessageEnvelope(cell, reply.message, "ask", None, options, limit)
-    system.world.deliver(cell, item_of(envelope, reply))
+    cell.system.world.deliver(cell, item_of(envelope, reply))
     limit_wait(envelope, reply)

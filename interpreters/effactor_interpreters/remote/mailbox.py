@@ -27,7 +27,7 @@ from effactor.topics._codecs import Codec
 from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries, topic
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import decode, encode
-from effactor_interpreters.remote.actors import MOST_UNSENT, RemoteActors
+from effactor_interpreters.remote.actors import MOST_UNSENT, NO_STREAM, RemoteActors
 from effactor_interpreters.remote.encoding import codec_of, write_options
 from effactor_interpreters.remote.outbox import Outbox
 from effactor_interpreters.remote.pending import Request
@@ -71,8 +71,7 @@ class MailboxConsumer(GroupConsumer):
         cell, system = self._cell, self._cell.system
         try:
             about = decode(str(batch.messages[number][1]), type=dict[str, Any])
-            streams = "ask_stream" in about
-            ask, sent = about.pop("ask_stream" if streams else "ask", ""), about.pop("sent", None)
+            ask, sent = about.pop("ask", ""), about.pop("sent", None)
             options = SendOptions(**about)
         except (TypeError, ValueError) as error:
             raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
@@ -84,10 +83,6 @@ class MailboxConsumer(GroupConsumer):
             if ask:
                 reply = self._hosted.reply_to(ask)
                 reply.message = message
-                if streams:
-                    reason = "ask_stream works only with the actor that takes the messages"
-                    reply.set_exception(MessageDropped(cell.full_path, message, reason))
-                    return
             kind: Any = "ask" if ask else "tell"
             envelope = MessageEnvelope(cell, message, kind, None, options, None)
             if sent is not None:
@@ -221,6 +216,8 @@ class RedisInbox(Inbox):
         if envelope.is_from_server:
             self._items.append(envelope)
             return None
+        if envelope.stream is not None:
+            raise RuntimeError(NO_STREAM)
         if len(self._outbox.unsent) >= MOST_UNSENT:
             return Full.REJECT
         about = write_options(envelope.options, self._topic.codec)
@@ -229,7 +226,7 @@ class RedisInbox(Inbox):
         if envelope.reply is None:
             return self._outbox.put(envelope, encode(about).decode())
         request = Request(self._pending.number(), envelope.cell.full_path, envelope, envelope.reply)
-        about["ask" if envelope.stream is None else "ask_stream"] = request.number
+        about["ask"] = request.number
         stored = self._outbox.put(envelope, encode(about).decode())
         self._asks[request.number] = self._pending.requests[request.number] = request
         stored.add_done_callback(partial(self._stored, request))

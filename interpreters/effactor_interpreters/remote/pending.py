@@ -12,14 +12,13 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.errors import AskLost, Failed
+from effactor.errors import ActorStopped, AskLost, Failed
 from effactor_interpreters.brokers.redis.client import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
-from effactor_interpreters.runtime.messages.replies import Callback, handler_failed
-from effactor_interpreters.runtime.streamed_replies.stream import END
+from effactor_interpreters.runtime.messages.replies import handler_failed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
@@ -40,6 +39,7 @@ class Request:
         envelope: The message in its envelope; None for a question about an actor.
         reply: Where the reply goes.
         process: The process that has it; "" as long as that is not known.
+        again: For a virtual actor, what finds it again, and sends it the message.
         since: When it was sent, on the clock of the event loop.
     """
 
@@ -48,6 +48,7 @@ class Request:
     envelope: MessageEnvelope | None
     reply: Any
     process: str = ""
+    again: Callable[[], None] | None = None
     since: float = field(default_factory=_now)
 
     @property
@@ -56,19 +57,14 @@ class Request:
         return None if self.envelope is None else self.envelope.message
 
     @property
-    def stream(self) -> Any:
-        """The stream of its replies, or None."""
-        return None if self.envelope is None else self.envelope.stream
-
-    @property
     def is_tell(self) -> bool:
         """Whether its sender wants no reply of the handler."""
         return self.envelope is not None and self.envelope.kind != "ask"
 
-    @property
-    def taken(self) -> int:
-        """How many items of its stream have been taken."""
-        return 0 if self.stream is None else int(self.stream.produced - len(self.stream.items))
+    def fail(self, reason: str) -> None:
+        """Let the sender know that the message has not reached its actor."""
+        if not self.reply.done():
+            self.reply.set_exception(ActorStopped(self.path, self.message, reason))
 
 
 @final
@@ -78,6 +74,7 @@ class PendingRequests:
     def __init__(self, session: Session, codec: Codec) -> None:
         """Begin; *codec* knows types that messages do not declare."""
         self.requests: Final[dict[str, Request]] = {}  # by number
+        self.closing: Final[set[str]] = set()  # the processes that have given a message back
         self._session = session
         self._codec = codec
         self._count = 0
@@ -94,21 +91,21 @@ class PendingRequests:
         """Tell the receiver that the sender has stopped waiting, unless the reply has come."""
         if self.requests.pop(request.number, None) is not None and request.process:
             token = None if request.envelope is None else request.envelope.cancellation
-            cancels = request.stream is not None or (token is not None and token.cancelled)
-            kind = "cancel" if cancels else "leave"
-            self._session.send(("send", request.process, kind, request.number))
+            cancels = int(token is not None and token.cancelled)
+            self._session.send(("send", request.process, "leave", request.number, "cancels", cancels))
 
     # ------------------------------------------------------------ replies
 
     def _replied(self, number: bytes, kind: bytes, data: bytes) -> None:
-        """Take a reply, or one of many. Those of a stream say how many items came before."""
         request = self.requests.get(number.decode())
         if request is None or request.reply.done():
             return
-        kind, _, before = kind.partition(b" ")
-        if kind == b"lost" or (before and int(before) != request.stream.produced):
+        if kind == b"lost":
             self.lose(request)
-        elif kind != b"sent":
+        elif kind == b"moved" and request.again is not None:
+            self.closing.add(self.requests.pop(request.number).process)
+            request.again()
+        else:
             self._take(request, kind, data)
 
     def _take(self, request: Request, kind: bytes, data: bytes) -> None:
@@ -116,9 +113,6 @@ class PendingRequests:
             value = self._read(request, kind, data)
         except Exception as error:
             handler_failed(request.reply, error)
-            return
-        if kind == b"item":
-            self._push(request, value)
             return
         del self.requests[request.number]
         if kind == b"refused":
@@ -130,25 +124,12 @@ class PendingRequests:
 
     def _read(self, request: Request, kind: bytes, data: bytes) -> Any:
         if kind == b"end":
-            return END
+            return None
         if kind in {b"refused", b"raised"}:
             return read_error(request.message, data, request.path, self._codec)
         read = request.envelope and request.envelope.cell.system.topics.decode_with
         value = read_reply(request.message, data, self._codec, read)
         return Failed(value) if kind == b"failure" else value
-
-    def _push(self, request: Request, item: Any) -> None:
-        """Take an item of a stream, and let the other process know when it is taken."""
-        stream = request.stream
-
-        def taken(_: object) -> None:
-            if request.number in self.requests:
-                self._remind(request.process, [request])
-
-        stream.generates = True
-        stream.push(item)
-        stream.producers.append(Callback(taken))
-        stream.offer_room()
 
     # ------------------------------------------------------------ requests that are lost
 
@@ -168,8 +149,8 @@ class PendingRequests:
             if results == [None]:  # the process is gone
                 self.lose_soon(each for each in requests if each.process == process)
 
-        taken = encode({each.number: each.taken for each in requests})
-        self._session.send(("send", process, "pending", taken), read=read)
+        numbers = encode([each.number for each in requests])
+        self._session.send(("send", process, "pending", numbers), read=read)
 
     def lose_soon(self, requests: Iterable[Request]) -> None:
         """End requests, unless their replies are in the inbox of this process already."""
@@ -178,8 +159,6 @@ class PendingRequests:
 
     def lose(self, request: Request) -> None:
         """End a request with `AskLost`."""
-        if request.stream is not None:
-            self.withdraw(request)  # its handler may still run
         self.requests.pop(request.number, None)
         if not request.reply.done():
             request.reply.set_exception(AskLost(request.path, request.message))

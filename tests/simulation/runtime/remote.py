@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
 
 
 MESSAGES: Final = 3
-ITEMS: Final = 3
 ALL_STRIKES: Final = (*STRIKES, "server forgets")
 
 
@@ -39,10 +37,6 @@ class Order(Message[Any]):
     number: int
     sender: str
     seconds: float
-
-
-class Items(Order):
-    """A message whose replies are the numbers below `ITEMS`."""
 
 
 class Shop(Cluster):
@@ -73,7 +67,7 @@ class Shop(Cluster):
         play = self.play
         for _ in range(MESSAGES):
             way, seconds = play.random.choice(ways), play.random.choice([0.0, 0.0, 0.5, 2 * LEASE])
-            order = (Items if way == "ask_stream" else Order)(play.number(), name, seconds)
+            order = Order(play.number(), name, seconds)
             try:
                 await self._send(ref, way, order)
             except (AskFailed, ConnectionError) as error:
@@ -88,9 +82,6 @@ class Shop(Cluster):
             timeout = self.play.random.choice([None, None, None, 1])
             reply = await ref.ask(order, timeout=timeout)
             demand(reply == order.number, "an ask gets its own reply", order, reply)
-        elif way == "ask_stream":
-            items = [item async for item in ref.ask_stream(order, credits=1)]
-            demand(items == list(range(ITEMS)), "a stream that ends has all items", items)
         elif way == "tell":
             await ref.tell(order)
             self.told.append(order.number)
@@ -137,12 +128,6 @@ class Clerk(Actor[Order]):
             await asyncio.sleep(message.seconds)
         return message.number
 
-    @handler
-    async def items(self, message: Items) -> AsyncIterator[int]:
-        with self.shop.handling(message, self):
-            for number in range(ITEMS):
-                yield number
-
 
 # ---------------------------------------------------------------- by address
 
@@ -165,7 +150,7 @@ async def asks_between_processes(play: Play) -> None:
     clerk = RemoteActors.of(web.broker).cell(system_of(web.system), "redis://localhost/shop/clerk")
     shop.is_calm = False
     for name in "ab":
-        shop.send(name, clerk.ref, ("ask", "ask", "ask_stream", "tell", "tell_nowait"))
+        shop.send(name, clerk.ref, ("ask", "ask", "tell", "tell_nowait"))
     await shop.trouble(ALL_STRIKES)
     await shop.wait()
     await shop.finish()
@@ -257,13 +242,11 @@ class Virtual(Shop):
                 super().__init__(shop)
 
             def on_started(self) -> None:
-                is_alone = not active or "server forgets" in shop.struck
+                others = [each for each in active if each.is_alive]
+                is_alone = not others or "server forgets" in shop.struck
                 play.ledger.demand(is_alone, "a virtual actor is in one process at a time")
                 play.seen["started elsewhere"] += bool(shop.begun)
-                active.append(self)
-
-            def on_stopped(self) -> None:
-                active.remove(self)
+                active.append(self._cell)  # one that has lost its claim has no `on_stopped`
 
         self.kind: Callable[[], Clerk] = Cart
 

@@ -255,26 +255,18 @@ class RedisBroker(Broker):
         """Let the server send us the messages of a topic, until the result is called."""
         self._wanted[name] += 1
         if self._wanted[name] == 1:
-            self._subscribe("SADD", name)
+            self.session.enter(f"subscribers:{name}")
 
         def ends() -> None:
             self._wanted[name] -= 1
-            if not self._wanted[name] and self._listeners:  # else the process leaves the server
-                self._subscribe("SREM", name)
+            if not self._wanted[name]:
+                self.session.leave(f"subscribers:{name}")
 
         return ends
 
-    def _subscribe(self, command: str, name: str) -> None:
-        session = self.session
-        subscribers = f"{session.prefix}subscribers:{name}"
-        session.send((command, subscribers, session.process))
-
     def _renew(self) -> None:
-        """Subscribe again: the server has forgotten this process."""
+        """Begin again: the server has forgotten this process."""
         self._senders.clear()
-        for name, subscribers in self._wanted.items():
-            if subscribers:
-                self._subscribe("SADD", name)
         for group in self._all_groups():
             group.begin()
             group.look()

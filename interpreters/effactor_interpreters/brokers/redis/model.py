@@ -307,6 +307,10 @@ class _Keys:
             self._ends[key] = self.now + int(milliseconds) / 1000
         return self.do_exists(key)
 
+    def do_pttl(self, key: bytes) -> int:
+        is_ending = self.do_exists(key) and key in self._ends
+        return round(1000 * (self._ends[key] - self.now)) if is_ending else self.do_exists(key) - 2
+
     def do_get(self, key: bytes) -> bytes | None:
         value: bytes | None = self._get(key, lambda: None)
         return value
@@ -344,6 +348,9 @@ class _Keys:
     def do_hgetall(self, key: bytes) -> list[bytes]:
         return [each for pair in self._get(key, dict).items() for each in pair]
 
+    def do_hscan(self, key: bytes, *_: bytes) -> list[Any]:
+        return [b"0", self.do_hgetall(key)]
+
     def do_hvals(self, key: bytes) -> list[bytes]:
         return list(self._get(key, dict).values())
 
@@ -363,6 +370,8 @@ class _Keys:
 
     def do_srem(self, key: bytes, *members: bytes) -> int:
         return self.do_hdel(key, *members)
+
+    do_sismember = do_hexists
 
     def do_smembers(self, key: bytes) -> list[bytes]:
         return list(self._get(key, dict))

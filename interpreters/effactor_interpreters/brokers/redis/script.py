@@ -19,8 +19,8 @@ FORMAT: Final = 3
 number: processes that use different ones must not share keys."""
 
 COMMANDS: Final = """
-del evalsha exists get getdel hdel hexists hget hgetall hincrby hset hsetnx hvals pexpire sadd
-script|load set smembers srem sunion time xadd xdel xlen xrange xread xrevrange xtrim
+del evalsha exists get getdel hdel hexists hget hgetall hincrby hscan hset hsetnx hvals pexpire pttl
+sadd script|load set sismember smembers srem sunion time xadd xdel xlen xrange xread xrevrange xtrim
 """.split()  # noqa: SIM905 - a list would take a line for each
 """What a user of the server must be allowed. A test compares it with the code and the guide."""
 
@@ -48,17 +48,33 @@ function own.send_all(sets, ...)
   return mine
 end
 
--- Return the processes that have a system of this name.
-function own.processes_of(name)
-  local set, found = prefix .. 'system:' .. name, {}
+-- Send to a process that still has a system of this name: else it may never read the entry.
+function own.send_to_system(name, to, ...)
+  return redis.call('SISMEMBER', prefix .. 'system:' .. name, to) == 1 and own.send(to, ...)
+end
+
+local function is_alive(other) return redis.call('EXISTS', prefix .. 'inbox:' .. other) == 1 end
+
+-- Take the dead out of a set of processes, and return the others.
+local function living(set)
+  local found = {}
   for _, each in ipairs(redis.call('SMEMBERS', set)) do
-    if redis.call('EXISTS', prefix .. 'inbox:' .. each) == 1 then
-      found[#found + 1] = each
-    else
-      redis.call('SREM', set, each)
-    end
+    if is_alive(each) then found[#found + 1] = each else redis.call('SREM', set, each) end
   end
   return found
+end
+
+function own.processes_of(name) return living(prefix .. 'system:' .. name) end
+
+-- Let a key outlast the caller's inbox. Only one of the processes that share it has to extend it.
+function own.keep(key, patience)
+  return redis.call('PTTL', key) < 1.5 * patience and redis.call('PEXPIRE', key, 2 * patience)
+end
+
+-- Be in a set of processes. The dead are taken out, and the set ends after its last process.
+function own.stay(set, patience)
+  redis.call('SADD', set, process)
+  if own.keep(set, patience) then living(set) end
 end
 
 -- Return the number of the last entry of the caller's inbox.
@@ -118,14 +134,30 @@ function own.store(sender, count, ...)
   return result
 end
 
--- Take a virtual actor for a place, unless a living process has it. Return the place that has it.
-function own.claim(actors, key, place)
-  local holder = redis.call('HGET', actors, key)
-  if holder and redis.call('EXISTS', prefix .. 'inbox:' .. string.match(holder, '[^@]*$')) == 1 then
-    return holder
+-- Take a virtual actor and return '', or return the other process that has it.
+function own.claim(name, key, patience)
+  local actors = prefix .. 'virtual:' .. name
+  local holder = redis.call('HGET', actors, key) or process
+  local serves = holder ~= process and redis.call('SISMEMBER', prefix .. 'system:' .. name, holder)
+  if serves == 1 and is_alive(holder) then return holder end
+  redis.call('HSET', actors, key, process)
+  own.keep(actors, patience)
+  return ''
+end
+
+function own.release(actors, key)
+  return redis.call('HGET', actors, key) == process and redis.call('HDEL', actors, key)
+end
+
+-- Delete the claims of dead processes in one page. Return the next cursor, and how many there were.
+function own.sweep(actors, cursor)
+  local page, alive, deleted = redis.call('HSCAN', actors, cursor, 'COUNT', 1000), {}, 0
+  for at = 2, #page[2], 2 do
+    local holder = page[2][at]
+    if alive[holder] == nil then alive[holder] = is_alive(holder) end
+    if not alive[holder] then deleted = deleted + redis.call('HDEL', actors, page[2][at - 1]) end
   end
-  redis.call('HSET', actors, key, place)
-  return place
+  return {page[1], deleted}
 end
 
 -- Let a consumer group begin with the next message of each partition, unless it has begun.

@@ -76,6 +76,7 @@ class Session:
         self.renewals: Final[list[Callable[[], None]]] = []  # called when there is a new inbox
         self.reconnections: Final[list[Callable[[], None]]] = []  # called after each of them
         self.beats: Final[list[Callable[[], None]]] = []  # called a few times in this time
+        self.repeated: Final[dict[str, tuple[Any, ...]]] = {}  # with each sign of life, by key
         self.presence: Final = Presence(patience)
         self._connect = connect
         self._queued: deque[_Call] = deque()
@@ -138,6 +139,17 @@ class Session:
     def _log_failure(self, result: asyncio.Future[Any]) -> None:
         if not result.cancelled() and isinstance(error := result.exception(), CommandFailed):
             _log.error("Redis at %s returned an error: %s", self.address, error)
+
+    def enter(self, name: str) -> None:
+        """Be in a set of processes at the server, for as long as this one lives."""
+        self.repeated[name] = "stay", f"{self.prefix}{name}", self.milliseconds
+        self.send(self.repeated[name])
+
+    def leave(self, name: str) -> None:
+        """Be in such a set no more."""
+        _, key, _ = self.repeated.pop(name)
+        if self._started is not None:  # else it would connect again
+            self.send(("SREM", key, self.process))
 
     async def start(self) -> None:
         """Connect, unless that is done.
@@ -229,7 +241,7 @@ class Session:
             ("SET", key, FORMAT, "NX"),  # which a server without memory may refuse
             ("SCRIPT", "LOAD", SCRIPT),
             ("GET", key),
-            ("PEXPIRE", self.inbox.key, self._milliseconds),
+            ("PEXPIRE", self.inbox.key, self.milliseconds),
             ("EVALSHA", SHA, 0, self.prefix, self.process, "", *check),
         ]
         await client.send(commands)
@@ -335,10 +347,11 @@ class Session:
         self._next_beat, self._is_heard = now + self.patience / BEATS, False
         for beat in list(self.beats):
             beat()
-        stay = "PEXPIRE", self.inbox.key, self._milliseconds
+        stay = "PEXPIRE", self.inbox.key, self.milliseconds
         forget = "XTRIM", self.inbox.key, "MINID", self.inbox.last
         echo = "send", self.process, "begin", ""  # which shows that the other connection works
-        self.send(stay, forget, echo, urgent=True, read=partial(self._was_heard, now))
+        read = partial(self._was_heard, now)
+        self.send(stay, forget, echo, *self.repeated.values(), urgent=True, read=read)
 
     def _was_heard(self, sent: float, results: list[Any]) -> None:
         self._is_heard = True
@@ -391,7 +404,8 @@ class Session:
     # ------------------------------------------------------------ the inbox
 
     def _new_inbox(self) -> None:
-        self.send(self.inbox.begin(), ("PEXPIRE", self.inbox.key, self._milliseconds), urgent=True)
+        is_heard = "PEXPIRE", self.inbox.key, self.milliseconds
+        self.send(self.inbox.begin(), is_heard, *self.repeated.values(), urgent=True)
         for renewed in self.renewals:
             renewed()
 
@@ -405,13 +419,14 @@ class Session:
         self._new_inbox()
 
     @property
-    def _milliseconds(self) -> int:
+    def milliseconds(self) -> int:
+        """The patience, as the server takes it."""
         return round(1000 * self.patience)
 
     async def _listen(self, client: Client) -> NoReturn:
         """Receive the entries of the inbox."""
         while True:
-            await self.inbox.receive(client, self._milliseconds)
+            await self.inbox.receive(client, self.milliseconds)
             self._beats_left[client] = 3  # the echo may come just after a beat
             # Replies are sent before the next read, because somebody waits for them: the handlers
             # run in the next turn of the event loop, and `_talk` in the turn after it.

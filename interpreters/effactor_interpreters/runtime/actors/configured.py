@@ -79,6 +79,10 @@ class Host(Protocol):
         """Forget the asks that it keeps whose senders have left, and return the present cell."""
         ...
 
+    def is_owner(self) -> bool:
+        """Tell whether no other process may have started the actor meanwhile."""
+        ...
+
     def arriving(self) -> Generator[Any, Any, None]:
         """Learn, in the actor's driver, that it is about to start."""
         ...

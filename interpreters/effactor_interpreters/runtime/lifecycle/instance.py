@@ -45,6 +45,8 @@ DEFAULT_STRATEGY = OneForOneStrategy()
 
 def _last_hook(cell: Cell, name: str, *args: Any) -> Generator[Any, Any, None]:
     """Run a hook of an instance that ends; what it raises is logged, and changes nothing."""
+    if (host := host_of(cell)) is not None and not host.is_owner():
+        return  # it would save its state over that of the next instance
     try:
         yield from cell.finish(getattr(cell.actor, name)(*args))
     except BaseException as error:

@@ -104,6 +104,8 @@ class Names:
             return next(self._private)
 
 
+_FEW: Final = 20
+
 _WARNINGS: Final = 100
 """Actors whose lost messages are counted apart."""
 
@@ -450,9 +452,10 @@ class Registry(Scheduler):
             return ActorStopped(path, message, "is a new actor: the actor of this ref has stopped")
         return self.missing(ref.path, message)
 
-    def missing(self, path: str, message: Any) -> ActorStopped:
-        """Make the error of an ask to a path without an actor."""
-        nearest = self.nearest(path)
+    def missing(self, path: str, message: Any, *, suggests: bool = True) -> ActorStopped:
+        """Make the error of an ask to a path without an actor; it *suggests* similar paths."""
+        # Each message to a missing actor comes here, and a comparison takes 0.1 ms.
+        nearest = self.nearest(path) if suggests and len(self.cells) <= _FEW else ()
         hint = f" (did you mean {' or '.join(nearest)}?)" if nearest else ""
         if path.startswith(ROOT):
             hint = "; if it is a virtual actor, name its class in actors=[...]"

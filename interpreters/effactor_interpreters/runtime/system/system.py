@@ -168,8 +168,8 @@ class System(Registry):
     @override
     def topics(self) -> Subscriptions:
         if self.subscriptions is None:
-            self.bind()
-            self.subscriptions = Subscriptions(self, self.given_broker)
+            self.bind()  # which makes them if a broker was given
+            self.subscriptions = self.subscriptions or Subscriptions(self, self.given_broker)
         return self.subscriptions
 
     async def look_up(self, path: str) -> ActorRef[Any]:

@@ -18,7 +18,7 @@ from effactor._quoting import quoted
 from effactor.actors._mailboxes import FifoInbox, Full
 from effactor.actors._spawn_options import props
 from effactor.actors._virtual import Address, VirtualId, kind_of, name_of
-from effactor.errors import ActiveElsewhere, ActorStopped, MailboxFull
+from effactor.errors import ActiveElsewhere, ActorStopped
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import PATIENCE
@@ -28,7 +28,12 @@ from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import UNDELIVERED, Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.outcomes import as_raised
-from effactor_interpreters.runtime.messages.replies import Callback, handler_failed, redirect
+from effactor_interpreters.runtime.messages.replies import (
+    Callback,
+    handler_failed,
+    redirect,
+    settle,
+)
 from effactor_interpreters.runtime.messages.system_messages import START, SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
@@ -80,10 +85,13 @@ class Activation:
         """Return the present incarnation; if there was none yet, make the first.
 
         It may be stopping: then it passes on what it is sent. What the constructor raises is
-        raised.
+        raised. If the actor may run in another process, the result is what stands in for it.
         """
-        active = self._activations.active
-        if self.name not in active:
+        active, stand_in = self._activations.active, self._activations.stand_in
+        if self.name not in active and stand_in is not None:
+            self._activations.system.ending.check_outside("cannot start new actors")
+            self.cell = stand_in(self)
+        elif self.name not in active:
             self.begin()
             active[self.name] = self
         return self.cell
@@ -112,14 +120,22 @@ class Activation:
             self._look = None
         activations.ended(self)
         pending = self._pending
-        if not pending or not self._left or cell.system.closing:
+        if not pending or not self._left or (cell.system.closing and not activations.stand_in):
             # One that has not stopped in order has crashed: then its messages are lost, too.
             self._forget(cell.refuse)
             return
         self._in_vain = self._in_vain + 1 if pending[0] is self._first else 0
         if self._in_vain >= _IN_VAIN:
             self._forget(self._refuse_in_vain)
-            return
+        elif (stand_in := activations.stand_in) is not None:
+            self._forget(lambda item: forward(stand_in(self), item))
+        else:
+            self.start([])
+
+    def start(self, messages: list[MessageEnvelope]) -> None:
+        """Make an incarnation for the messages that wait and for these, or let them fail."""
+        self._activations.active[self.name] = self
+        self._pending += messages
         try:
             self.begin()
         except FATAL:
@@ -136,8 +152,7 @@ class Activation:
             refuse_item(item)
 
     def _refuse_in_vain(self, item: Any) -> None:
-        message, reply = item.message, item.reply
-        path = self.cell.full_path
+        message, reply, path = item.message, item.reply, self.cell.full_path
         reason = f"stopped {_IN_VAIN} times in a row before it handled a message"
         refuse(self.cell, message, reply, Refusal(ActorStopped(path, message, reason)))
 
@@ -152,7 +167,8 @@ class Activation:
         message, reply = opened(item)
         if message is START:
             return True  # it stops before it began
-        if isinstance(message, SystemMessage) or cell.state == STOPPED or cell.system.closing:
+        is_last = cell.system.closing and not self._activations.stand_in  # in any process
+        if isinstance(message, SystemMessage) or cell.state == STOPPED or is_last:
             return False  # there will be no next one
         if reply is not None and reply.done():
             return True
@@ -196,6 +212,10 @@ class Activation:
         pending = [each for each in self._pending if each.reply is None or not each.reply.done()]
         self._pending = pending
         return self.cell
+
+    def is_owner(self) -> bool:
+        """Tell whether no other process may have started the actor meanwhile."""
+        return self._activations.store is None or self._activations.store.holds(self.name.key)
 
     @coroutine
     def arriving(self) -> Generator[Any, Any, None]:
@@ -253,6 +273,7 @@ class Activation:
             if not reply.done():
                 handler_failed(reply, as_raised(self.cell, message, error))
             return
+        settle(item.under_way)
         self._lost += 1
         reason = f"failed to start: {quoted(error)}"
         self.cell.system.dead_letter(message, self.cell.full_path, reason)
@@ -268,23 +289,24 @@ class Activation:
 
 def forward(cell: Any, envelope: MessageEnvelope) -> None:
     """Give an incarnation, or what stands for one elsewhere, what another one has refused."""
-    reply = envelope.reply
-    envelope.cell = envelope.handled_by = cell
-    envelope.full = None
+    reply = envelope.under_way if envelope.reply is None else envelope.reply
+    envelope.cell, envelope.handled_by, envelope.full = cell, cell, None
     if reply is not None:
         if reply.done():
             return
         redirect(reply, cell)
     cell.accept(envelope)  # and not through the world: it is there already
-    queue = getattr(cell, "queue", None)
-    if envelope.full is None or reply is not None or queue is None:
+    if envelope.reply is not None or cell.is_elsewhere:
         return
-    # Its sender does not wait for room: it was told that the message is taken.
-    if envelope.full is Full.WAIT:
-        queue.blocked.append((envelope, _TOLD))
+    envelope.under_way, queue = None, cell.queue
+    if envelope.full is None or queue is None:
+        settle(reply)
+    elif envelope.full is Full.WAIT:
+        queue.blocked.append((envelope, reply or _TOLD))
+    elif reply is not None:
+        reply.set_exception(queue.full_error(envelope))
     else:
-        error: MailboxFull = queue.full_error(envelope)
-        cell.system.dead_letter(envelope.message, cell.full_path, str(error))
+        cell.system.dead_letter(envelope.message, cell.full_path, str(queue.full_error(envelope)))
 
 
 @final
@@ -302,6 +324,8 @@ class Activations:
     callbacks: dict[object, Callable[[VirtualId], object]] = field(default_factory=dict[Any, Any])
     kinds: dict[str, Kind] = field(default_factory=dict[str, Any])  # by what paths call them
     factories: dict[Kind, Callable[[], Actor[Any]]] = field(default_factory=dict[Any, Any])
+    # If other processes have the same actors: makes the cell for one that is not active here.
+    stand_in: Callable[[Activation], Any] | None = None
 
     def learn(self, where: str, cls: Kind, factory: Callable[[], Actor[Any]]) -> Kind:
         """Return the class to use for *cls*: itself, or a subclass in `actors=` with its name."""

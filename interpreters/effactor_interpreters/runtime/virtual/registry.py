@@ -186,7 +186,7 @@ class VirtualActorRegistry(Messages):
         """List the actors that are in memory or in the store.
 
         The store has an id from before `on_started` until after `on_stopped`. So it also has the
-        ids of actors in other processes, and of actors that were active when a process crashed.
+        ids of actors in other processes. Most stores also keep the ids of a process that crashed.
 
         Returns:
             The ids, active actors first, in the order of their activation. Exceptions of the store

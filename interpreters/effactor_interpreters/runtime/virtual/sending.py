@@ -107,6 +107,7 @@ class Messages:
         Raises:
             ActorStopped: If the system shuts down.
             MailboxFull: If its mailbox rejects the message.
+            AskLost: If the actor runs in another process, which has not confirmed the message.
         """
         if options is not None:
             check_options("tell", options)
