@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions durations coverage demo demo-redis redis-server chromium lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis redis-server chromium lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -32,6 +32,7 @@ help:
 	@echo "make test    run the quick tests and the examples of the README"
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
+	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
 	@echo "make durations  measure again which tests are quick"
 	@echo "make coverage  run all tests, and print which lines were run"
 	@echo "make lint    check style, formatting, the import rules and the budgets of lines"
@@ -80,6 +81,10 @@ test: $(call groups,test)
 
 test-all: $(EVERYTHING) redis-server chromium
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
+
+# `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
+chaos: $(call groups,test) redis-server
+	EFFACTOR_SCHEDULES=10 pytest tests/remote/test_chaos.py $(PYTEST_ARGS)
 
 # In one process, which writes the file.
 durations: $(call groups,test)

@@ -184,23 +184,24 @@ async def fill_the_disk(steps: int) -> None:
 # ------------------------------------------------------------ the two sides of the pipe
 
 
-def _live(folder: str, name: str, arguments: list[Any]) -> NoReturn:
+def _live(lives: dict[str, Any], folder: str, name: str, arguments: list[Any]) -> NoReturn:
     try:
         os.chdir(folder)
         os.environ["CALLS"] = "calls"
         logging.basicConfig(filename="log", format="%(levelname)s %(message)s")
-        asyncio.run(globals()[name](*arguments))
+        asyncio.run(lives[name](*arguments))
     except BaseException:
         traceback.print_exc()
         os._exit(1)
     os._exit(0)
 
 
-def _serve() -> None:
+def serve(lives: dict[str, Any]) -> None:
+    """Be the script of `Owners`; *lives* has what a process can do, by name."""
     answer: int | None
     for request, *arguments in map(json.loads, sys.stdin):
         if request == "start":
-            answer = os.fork() or _live(*arguments)
+            answer = os.fork() or _live(lives, *arguments)
         else:
             pid, status = os.waitpid(arguments[0], os.WNOHANG)
             answer = os.waitstatus_to_exitcode(status) if pid else None
@@ -218,11 +219,11 @@ def until(condition: Callable[[], object]) -> None:
 class Owners:
     """Starts processes in a folder. Closing it kills all that are left."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, script: str = __file__) -> None:
         self.folder, self.path = folder, folder / FILE
         self._codes: dict[int, int | None] = {}
         self._server = subprocess.Popen(
-            [sys.executable, __file__],
+            [sys.executable, script],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
@@ -258,4 +259,4 @@ class Owners:
 
 
 if __name__ == "__main__":
-    _serve()
+    serve(globals())
