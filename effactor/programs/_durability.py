@@ -99,7 +99,7 @@ class Again:
     program: Program[Any, Any, Any]
 
     def __post_init__(self) -> None:
-        structure.a_program("Again", "program", self.program)
+        _ = structure.a_program("Again", "program", self.program)
 
 
 @structure.slotted

@@ -144,8 +144,8 @@ async def test_a_new_parameter_with_a_default_changes_only_new_runs() -> None:
         await durable.start(order("tea"), id="old")
         await asyncio.sleep(1)
 
-    @program
-    def order(item: str, *, checked: bool = False) -> Do[str]:  # type: ignore[no-redef]
+    @program  # type: ignore[no-redef]
+    def order(item: str, *, checked: bool = False) -> Do[str]:
         yield from (call(0) if checked else pure("")).then(call(1)).then(free_sleep(DAY))
         return item
 

@@ -265,7 +265,7 @@ class Durable:
         for run, resumes in sorted(runs, key=lambda each: -each[1]):
             self._driver(run, None, turn if resumes >= _SUSPECT else None)
         if self._database.is_file:
-            self._spawn(self._watch(seen))
+            _ = self._spawn(self._watch(seen))
         return self
 
     async def _lock(self, exits: AsyncExitStack) -> None:
@@ -323,7 +323,7 @@ class Durable:
             turn.release()
 
         await turn.acquire()
-        self._spawn(release())
+        _ = self._spawn(release())
         return await driver.drive(None)
 
     def _has_mail(self, run: str) -> None:

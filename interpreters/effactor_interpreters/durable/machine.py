@@ -62,7 +62,7 @@ def _name(function: Any) -> str:
 def _arguments(call: Any) -> object:
     function, args, kwargs = call.function, list(call.args), call.kwargs
     while isinstance(function, partial):
-        function, args, kwargs = function.func, [*function.args, *args], function.keywords | kwargs
+        args, kwargs, function = [*function.args, *args], function.keywords | kwargs, function.func
     return [args, kwargs]
 
 

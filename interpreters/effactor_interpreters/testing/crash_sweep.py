@@ -87,7 +87,7 @@ class _Life(SimulatedWorld):
         self.steps_begun: dict[str, str] = {}  # by key; after its death only those not stored
         self.timers_left: list[float] | None = None  # in seconds, when it has resumed the run
         self.disk: Any = self.database("sim.db")
-        self.disk.transact = self._transact
+        vars(self.disk)["transact"] = self._transact
         self.disk.disown()
 
     def run(self, work: Callable[[_Life, ActorSystem], Any], max_steps: int) -> Run[Any]:
