@@ -109,6 +109,24 @@ class Opened(Protocol):
 
 
 @final
+class Known:
+    """An opened source whose items are known, for interpreters without I/O."""
+
+    def __init__(self, items: Iterable[Any]) -> None:
+        self._items: Iterator[Any] | None = iter(items)
+
+    def pull(self) -> Iterator[Any] | None:
+        """Return all items, then None."""
+        items, self._items = self._items, None
+        return items
+
+    def leave(self) -> None:
+        """Do nothing."""
+
+    taken = staticmethod(unacknowledged)
+
+
+@final
 @slotted
 class Source(Stream[A]):
     """The items of an iterable, or the messages of topics."""

@@ -148,6 +148,21 @@ async def test_a_missing_folder(file: Path) -> None:
         await life(pure(1), path=file / "shop.db")
 
 
+async def test_a_lock_that_cannot_be_written_makes_no_owner(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await life(pure(1), path=file)
+
+    def connect(path: str, real: Any = sqlite3.connect, **more: Any) -> Any:
+        # Not chmod, which does not bind root.
+        mode = "ro" if path.endswith("-owner") else "rw"
+        return real(f"file:{path}?mode={mode}", uri=True, **more)
+
+    monkeypatch.setattr(sqlite3, "connect", connect)
+    with pytest.raises(StoreFailed, match=r"read-only; allow writing .* its -owner file"):
+        await life(pure(1), path=file)
+
+
 async def test_the_next_owner_waits_but_not_for_ever(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -70,6 +70,7 @@ from effactor.errors import (
 )
 from effactor.interpreters import Durable
 from effactor.programs import Again, free_ask_stream, step_key
+from effactor.streams import every, stream_of
 from effactor.topics import free_publish, topic
 
 BOOK = virtual(Book, "b")
@@ -440,6 +441,8 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
         (perform(Quote("tea")), UnhandledEffect, "Quote"),
         (pure(None).map(lambda _: step_key()), RuntimeError, "free_call"),
         (free_spawn(Echo), NoInterpreter, r"virtual\(Class, id\)"),
+        (stream_of({1}).to_list(), NoInterpreter, "make a stream from a list"),
+        (stream_of(iter([1])).to_list(), NoInterpreter, "make a stream from a list"),
         (free_watch(BOOK), NoInterpreter, "durable run cannot perform watch"),
         (free_ask_stream(BOOK, Read()), NoInterpreter, r"free_ask\(Class, message\)"),
     ],
@@ -464,6 +467,18 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
     run()
     assert "the run 'r' has failed: str: no" in caplog.text
     assert "has ended without receiving [\"signal 'typo'\"]" in caplog.text
+
+
+@simulated
+async def test_a_stream_of_a_list_or_of_times_goes_on() -> None:
+    def note(text: str) -> Program[int, Any]:
+        return free_ask(BOOK, Note(text))
+
+    texts = every(10).take(2).flat_map(lambda n: stream_of([f"a{n}", f"b{n}"]))
+    body = texts.traverse(note).to_list()
+    assert await life(body, 5) is SUSPENDED
+    assert await life(body) == [1, 2, 3, 4]
+    assert await notes() == ["a0", "b0", "a1", "b1"]
 
 
 @simulated

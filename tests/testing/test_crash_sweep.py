@@ -6,6 +6,7 @@ import asyncio
 import random
 import subprocess
 import sys
+import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
@@ -142,10 +143,13 @@ def test_it_finds_a_fault_of_the_performer(
         assert "died after it stored the result of the step `tell " in str(verdict)
 
 
-def test_it_finds_a_program_that_draws_random_numbers_itself() -> None:
+@pytest.mark.parametrize(
+    ("module", "name"), [(random, "random"), (time, "time")], ids=["random", "time"]
+)
+def test_it_finds_a_program_that_is_not_deterministic(module: object, name: str) -> None:
     @program
     def gamble() -> Do[None, Any]:
-        yield from free_ask(LEDGER, Note(str(random.random())))
+        yield from free_ask(LEDGER, Note(str(getattr(module, name)())))
 
     failure = failure_of(crash_sweep(gamble(), actors=[Ledger]))
     assert isinstance(failure.error, RunStuck)
@@ -309,10 +313,36 @@ def reads() -> Do[bool, Any]:
     return bool((yield from free_ask(LEDGER, Read()))[0])
 
 
-@pytest.mark.parametrize("check", [refuses, reads, lambda: 0, by_name, with_default])
+def by_keyword(*, system: object) -> bool:
+    return not isinstance(system, ActorSystem)
+
+
+@pytest.mark.parametrize(
+    "check", [refuses, reads, reads(), lambda: 0, by_name, with_default, by_keyword]
+)
 def test_a_check_of_any_shape_can_fail(check: Any) -> None:
     failure = failure_of(crash_sweep(ends("well"), check=check, actors=[Ledger]))
     assert "check returned" in str(failure.error)
+    assert "the run ended with Succeeded(value=None)" in failure.deviations
+
+
+def test_a_check_that_lacks_its_decorator_does_not_pass() -> None:
+    def check() -> Do[None, Any]:
+        yield from free_ask(LEDGER, Read())
+
+    failure = failure_of(crash_sweep(ends("well"), check=check))
+    assert "check is a generator, and has not run; add @program" in str(failure.error)
+
+
+def test_a_fake_that_is_not_reset_is_named_as_the_cause() -> None:
+    runs: list[object] = []
+
+    def check(outcome: object) -> None:
+        runs.append(outcome)
+        assert len(runs) == 1
+
+    failure = failure_of(crash_sweep(ends("well"), check))
+    assert "reset them with setup=" in failure.explain()
 
 
 @pytest.mark.parametrize(
@@ -324,6 +354,7 @@ def test_a_check_of_any_shape_can_fail(check: Any) -> None:
         ({"actors": Ledger}, "actors must be like"),
         ({"programs": ends}, "programs must be a list"),
         ({"signals": ["approved"]}, "signals must be a dict"),
+        ({"signals": None}, "signals must be a dict"),
         ({"max_downtime": -1}, "max_downtime must be"),
         ({"seed": -1}, "seed must be"),
         ({"token": "ef5:AAAA"}, "not the token of a crash sweep"),

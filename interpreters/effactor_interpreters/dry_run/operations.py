@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -39,8 +39,7 @@ from effactor.programs._sending import (
 )
 from effactor.programs._services import Needs, is_need
 from effactor.programs._structure import is_program
-from effactor.streams._sources import Open, Wait
-from effactor.streams._stream import unacknowledged
+from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor.topics._topic import Subscription
 from effactor_interpreters.dry_run.answers import (
@@ -78,23 +77,6 @@ class _Items:
     def close(self) -> None:
         """Forget the rest."""
         self._items.clear()
-
-
-class _Source:
-    """The items of a stream's source, as they are known."""
-
-    def __init__(self, items: Iterable[Any]) -> None:
-        self._items: Iterator[Any] | None = iter(items)
-
-    def pull(self) -> Iterator[Any] | None:
-        """Return all items, then None."""
-        items, self._items = self._items, None
-        return items
-
-    def leave(self) -> None:
-        """Do nothing."""
-
-    taken = staticmethod(unacknowledged)
 
 
 class Operations:
@@ -159,13 +141,13 @@ class Operations:
         """Return the items of a list or the like; of other sources those that the user gave."""
         origin: Any = operation.source.origin
         if isinstance(origin, Collection):  # to iterate over it does nothing else
-            return _Source(origin)  # pyright: ignore[reportUnknownArgumentType]
+            return Known(origin)  # pyright: ignore[reportUnknownArgumentType]
         path = self._recorder.path
         self._recorder.begin("call", path, operation)
         stub = self._answers.find(operation, origin)
         if stub is NO_STUB and isinstance(origin, Subscription):
             stub = self._answers.find(operation, origin.topics)  # pyright: ignore[reportUnknownMemberType]
-        return _Source(self._settled(path, lambda: () if stub is NO_STUB else resolve(stub)))
+        return Known(self._settled(path, lambda: () if stub is NO_STUB else resolve(stub)))
 
     def ask_ephemeral(self, operation: ops.AskEphemeral[Any, Any]) -> Any:
         """Reply instead of an actor that exists for this one message."""

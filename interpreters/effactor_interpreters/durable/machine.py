@@ -13,11 +13,12 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter, defaultdict, deque
+from collections.abc import Reversible
 from datetime import UTC, datetime
 from functools import partial
 from hashlib import blake2b
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from uuid import UUID
 
 from typing_extensions import override
@@ -30,6 +31,7 @@ from effactor.programs._effects import Perform
 from effactor.programs._exits import Succeeded
 from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribers
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.stepping import Stepping
@@ -81,7 +83,7 @@ _STEPS: Final[dict[type[Any], Callable[[Any, Callable[[Any], str]], tuple[str, o
 }
 _INSTEAD: Final = (
     "what it returns would not survive a crash; ask a virtual actor, virtual(Class, id), or an "
-    "actor class, free_ask(Class, message); go through a list with traverse; or do this inside a "
+    "actor class, free_ask(Class, message); make a stream from a list; or do this inside a "
     "handler or free_call"
 )
 _LISTED: Final = 20
@@ -221,6 +223,11 @@ class Machine(Contents):
             if self.log is not None:
                 self.log(operation)
             request.answer()
+        elif kind is Open and isinstance(items := operation.source.origin, Reversible):
+            # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
+            request.answer(Known(cast("Reversible[Any]", items)))
+        elif kind is Wait and type(getattr(operation.function, "__self__", None)) is Known:
+            request.answer(operation.function())
         else:
             request.die(NoInterpreter(request.describe(), "a durable run", _INSTEAD))
 

@@ -46,6 +46,7 @@ _ADVICE: Final = {
     sqlite3.SQLITE_BUSY: "another process has locked it for too long; end its transaction",
     sqlite3.SQLITE_FULL: "its disk is full; free some space, or prune ended runs",
     sqlite3.SQLITE_IOERR: "it cannot be read or written; its disk may be full, or over a quota",
+    sqlite3.SQLITE_READONLY: "it is read-only; allow writing to it, its folder and its -owner file",
     sqlite3.SQLITE_NOTADB: "it is not a file of effactor; choose another path",
     sqlite3.SQLITE_CANTOPEN: "it cannot be opened; check that its folder exists and can be written",
 }
@@ -111,6 +112,8 @@ class Database:
             try:
                 self._lock = sqlite3.connect(f"{self.path}-owner", timeout=0, isolation_level=None)
                 self._lock.executescript("PRAGMA journal_mode=OFF; BEGIN EXCLUSIVE")
+                # On a file that it cannot write, SQLite takes no exclusive lock, and says nothing.
+                self._lock.execute("PRAGMA user_version = 0")
             except sqlite3.Error as error:
                 self.disown()
                 if is_locked(error):

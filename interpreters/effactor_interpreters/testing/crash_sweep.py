@@ -21,6 +21,7 @@ import asyncio
 import inspect
 import math
 import re
+from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
 from functools import partial
@@ -30,6 +31,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, waiting_time
+from effactor._quoting import quoted
 from effactor.errors import BadToken
 from effactor.programs._exits import Died
 from effactor.programs._names import shown
@@ -49,7 +51,7 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, run_in
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import Actors
@@ -76,13 +78,15 @@ class _Life(SimulatedWorld):
 
     durable: Any = None  # once it has accepted the arguments
     is_checked = False
+    ending = ""
     transactions = 0
 
     def __init__(self, seed: int, crash: int, dead: _Life | None = None, downtime: int = 0) -> None:
         super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, max_refuels=100)
         if dead is not None:
             self.databases, self.records = dead.databases, dead.records
-            self.nanoseconds = dead.nanoseconds + downtime * 10**9
+            # A restart takes some time, or a program that reads the clock itself would pass.
+            self.nanoseconds = dead.nanoseconds + downtime * 10**9 + 10**6
         self.crash, self.died = crash, self.loop().create_future()  # its result says where
         self.steps_begun: dict[str, str] = {}  # by key; after its death only those not stored
         self.timers_left: list[float] | None = None  # in seconds, when it has resumed the run
@@ -156,7 +160,7 @@ class _Life(SimulatedWorld):
 
 def crash_sweep(
     program: Program[Any, Any, Any],
-    check: Callable[..., object] | None = None,
+    check: Callable[..., object] | Program[Any, Any, Any] | None = None,
     *,
     actors: Actors = (),
     programs: Sequence[Callable[..., Program[Any, Any, Any]]] = (),
@@ -174,7 +178,7 @@ def crash_sweep(
 
     The program runs in the simulator, on the real `Durable` and its SQL: first without a crash,
     then once for each crash. The dead process does nothing more, and runs no `finally`, finaliser
-    or `on_stopped`. A new process resumes the run at once. If the run waits for a sleep or a
+    or `on_stopped`. A new process resumes the run 1 ms later. If the run waits for a sleep or a
     timeout, the crash is also tried with a downtime that lets the first of them pass, and one that
     lets all pass. So the outcome may differ from that of a run without a crash: check an invariant.
 
@@ -184,10 +188,11 @@ def crash_sweep(
 
     Args:
         program: A call of a function with `@program`, such as `checkout("ada")`.
-        check: A function with `def`, `async def` or `@program`, which is called after each run. It
-            may take the run's `Exit`, and as a second argument, or by the name `system`, the live
-            `ActorSystem`. It fails by raising, or by returning a false value other than None.
-            Without it, the run must end without a defect. A stuck or endless run always fails.
+        check: A function with `def`, `async def` or `@program`, which is called after each run; or
+            a program. It may take the run's `Exit`, such as `Succeeded(5)`, and as a second
+            argument, or by the name `system`, the live `ActorSystem`. It fails by raising, or by
+            returning a false value other than None. Without it, the run must end without a defect;
+            a failure such as `Timeout` passes. A stuck or endless run always fails.
         actors: The virtual actors, as for `Durable`.
         programs: Further functions with `@program`, for `Again`.
         handlers: As for `Durable`.
@@ -209,7 +214,8 @@ def crash_sweep(
     Raises:
         BadToken: If *token* is not from a sweep, or the run ends before its crash.
     """
-    for name, function in {"check": check, "setup": setup, "on_start": on_start}.items():
+    checker: Any = (lambda: check) if is_program(check) else check
+    for name, function in {"check": checker, "setup": setup, "on_start": on_start}.items():
         check_callable(SWEEP, name, function, "a function", optional=True)
     check_type(SWEEP, "programs", programs, list | tuple, "a list of functions with @program")
     check_seed(SWEEP, seed)
@@ -220,7 +226,8 @@ def crash_sweep(
         if not (found := re.fullmatch(r"crash-(\d+)-down-(\d+)-seed-(\d+)", str(token))):
             raise BadToken(token, "it is not the token of a crash sweep")
         todo, seed = [(int(found[1]), int(found[2]))], int(found[3])
-    pairs: list[Any] = list(signals.items() if isinstance(signals, dict) else signals)
+    check_type(SWEEP, "signals", signals, Mapping | list | tuple, "a dict, or a list of pairs")
+    pairs: list[Any] = list(signals.items() if isinstance(signals, Mapping) else signals)
     if not all(type(each) is tuple and len(each) == 2 for each in pairs):  # noqa: PLR2004
         raise TypeError(f"{SWEEP}: signals must be a dict, or a list of pairs, got {signals!r}")
     known: list[Any] = list(programs)
@@ -241,10 +248,10 @@ def crash_sweep(
                 with suppress(LookupError):  # the run has ended
                     await durable.signal(_RUN, name, value)
             outcome = await durable._exit_of(program, _RUN)
-            life.is_checked = True
+            life.is_checked, life.ending = True, f"the run ended with {quoted(outcome)}"
             if check is None and isinstance(outcome, Died):
                 raise outcome.defect
-            if not (answer := await _call(check, outcome, system)) and answer is not None:
+            if not (answer := await _call(checker, outcome, system)) and answer is not None:
                 raise AssertionError(f"check returned {answer!r}; the run ended with {outcome!r}")
 
     runs = 0
@@ -272,7 +279,7 @@ def crash_sweep(
             if token is None and not crash:
                 todo = [(each, 0) for each in range(2 * first.transactions, 0, -1)]
             elif token is None and not downtime and (left := last.timers_left):
-                longer = sorted({int(max(0, each)) + 1 for each in (min(left), max(left))})
+                longer = sorted({int(max(0, round(it, 2))) + 1 for it in (min(left), max(left))})
                 todo += [(crash, each) for each in longer[::-1] if each <= max_downtime]
     return _Verdict(True, runs, token is None, None, None, strategy=SWEEP, seed=seed)
 
@@ -290,16 +297,22 @@ async def _call(function: Any, first: object, system: ActorSystem) -> Any:
         given = inspect.signature(function).parameters.values()
     needed = [it for it in given if it.default is it.empty or it.name == "system"]
     names, rest = [it.name for it in needed if it.kind <= it.VAR_POSITIONAL], [system, first]
-    answer = function and function(*(system if it == "system" else rest.pop() for it in names[:2]))
+    named = {it.name: system for it in needed if (it.name, it.kind) == ("system", it.KEYWORD_ONLY)}
+    arguments = [system if it == "system" else rest.pop() for it in names[:2]]
+    answer = function and function(*arguments, **named)
+    if inspect.isgenerator(answer) or inspect.isasyncgen(answer):
+        raise TypeError(f"{SWEEP}: {answer.__name__} is a generator, and has not run; add @program")
     answer = system.run_free(answer) if is_program(answer) else answer
     return await answer if inspect.isawaitable(answer) else answer
 
 
 def _story(first: _Life, last: _Life, downtime: int) -> tuple[str, ...]:
     """Say which crash it was, which steps ran twice, and what a run that hangs waits for."""
-    lines = ["it fails without a crash"]
+    lines = ["it fails without a crash", *filter(None, [last.ending])]
     if first is not last:
         lines = [f"the process died {first.died.result()}, and was down for {downtime:,} s"]
+        if first.crash == 1:  # nothing had happened, so the run is as the one without a crash
+            lines.append("if the check sees the effects of an earlier run, reset them with setup=")
         for key, step in first.steps_begun.items():
             if step in last.steps_begun.values():
                 how = "the same" if key in last.steps_begun else "a new"
