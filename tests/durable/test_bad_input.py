@@ -25,6 +25,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
+from effactor.programs import Sleep
 from effactor_interpreters.durable import driver, interpreter
 from effactor_interpreters.storage import database
 
@@ -141,6 +142,12 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
     with pytest.raises(StoreFailed, match=words):
         asyncio.run(life(pure(1), path=file))
     assert file.read_bytes() == before
+
+
+@simulated
+async def test_a_handler_of_an_operation_is_refused_and_not_ignored() -> None:
+    with pytest.raises(TypeError, match=r"only subclasses of Effect; write handle\(on\(Sleep\)"):
+        await life(free_sleep(1), handlers={Sleep: print})
 
 
 async def test_a_missing_folder(file: Path) -> None:

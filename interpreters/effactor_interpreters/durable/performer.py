@@ -18,6 +18,7 @@ from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._environment import free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
@@ -51,6 +52,9 @@ class Performer:
         check_type("Durable", "handlers", handlers, Mapping, "a dict from effects to functions")
         for effect, function in handlers.items():
             name = effect_class("Durable: handlers", effect).__name__
+            if issubclass(effect, Operation):
+                way_out = f"write handle(on({name})(...)) inside of the program"
+                raise TypeError(f"Durable: handlers takes only subclasses of Effect; {way_out}")
             check_callable("Durable", f"handlers[{name}]", function, "a function")
         self._system, self._handlers, self._values = system, dict(handlers), values
 
