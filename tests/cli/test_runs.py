@@ -96,15 +96,15 @@ TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 
 
 def python(code: str) -> None:
-    """Run a coroutine of the module `orders`, and forget its classes."""
+    """Run a coroutine of the module `purchases`, and forget its classes."""
     sys.path.insert(0, str(Path.cwd()))
-    exec(f"from orders import *; asyncio.run({code})", {})  # noqa: S102
-    del sys.modules["orders"]
+    exec(f"from purchases import *; asyncio.run({code})", {})  # noqa: S102
+    del sys.modules["purchases"]
 
 
 @pytest.fixture
 def shop(shell: Shell) -> Shell:
-    shell.write("orders.py", ORDERS)
+    shell.write("purchases.py", ORDERS)
     python("fill()")
     return shell
 
@@ -153,7 +153,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
     assert [each["kind"] for each in run["events"]] == ["start", "step", "step"]
     assert (run["state"], run["inbox"][0]["value"]) == ("running", "'hello'")
     assert json.loads(lines(shop, "show shop.db waiting --format json")[0]) == run
-    assert "orders" not in sys.modules
+    assert "purchases" not in sys.modules
 
 
 def test_show_draws_the_diagram_of_a_trace(shop: Shell) -> None:
@@ -182,13 +182,13 @@ def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
 
 
 def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: Shell) -> None:
-    command = [sys.executable, "-c", "from orders import *; asyncio.run(own())"]
+    command = [sys.executable, "-c", "from purchases import *; asyncio.run(own())"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
         try:
             assert owner.stdout is not None
             assert owner.stdout.readline() == "owner\n"
             assert len(data(shop, "list shop.db")) == 4
-            assert data(shop, "check shop.db orders") == []
+            assert data(shop, "check shop.db purchases") == []
             lines(shop, "signal shop.db waiting approved [1,2]")
             assert data(shop, "cancel shop.db other")["cancelled"]
             assert owner.communicate(timeout=30)[0] == "[1, 2]\nthe run 'other' was cancelled\n"
@@ -205,7 +205,7 @@ def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
 
 
 def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
-    for code in ("orders", "orders:order", "orders:PROGRAMS", "orders orders:order"):
+    for code in ("purchases", "purchases:order", "purchases:PROGRAMS", "purchases purchases:order"):
         assert lines(shop, f"check shop.db {code}") == ["no run would be stuck"]
     shop.write("changed.py", ORDERS.replace("abs, -1", "abs, -2"))
     [line] = lines(shop, "check shop.db changed", status=1)
@@ -217,11 +217,13 @@ def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
 def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
     waits = "lambda it: 'approved' in str(it.waits)"
     python(f"resume(PROGRAMS, 'client', {waits}, order(1, CLIENTS['bank']))")
-    shop.write("orders.py", ORDERS.replace("Receipt", "Bill") + "OLD = {'orders.Receipt': Bill}")
-    renames, shared = "--renames orders:OLD", "--shared orders:CLIENTS"
-    assert len(data(shop, f"check shop.db orders {shared}", status=1)) == 2
-    assert len(data(shop, f"check shop.db orders {renames}", status=1)) == 1
-    assert data(shop, f"check shop.db orders {renames} {shared}") == []
+    shop.write(
+        "purchases.py", ORDERS.replace("Receipt", "Bill") + "OLD = {'purchases.Receipt': Bill}"
+    )
+    renames, shared = "--renames purchases:OLD", "--shared purchases:CLIENTS"
+    assert len(data(shop, f"check shop.db purchases {shared}", status=1)) == 2
+    assert len(data(shop, f"check shop.db purchases {renames}", status=1)) == 1
+    assert data(shop, f"check shop.db purchases {renames} {shared}") == []
 
 
 @pytest.mark.parametrize(("short", "long"), [("1w", "2w"), ("9.5d", "11d"), ("239h", "241h")])
@@ -234,7 +236,7 @@ def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> Non
 
 
 def test_prune_deletes_the_replies_in_another_store(shell: Shell) -> None:
-    shell.write("orders.py", ORDERS)
+    shell.write("purchases.py", ORDERS)
     python("fill(store='cards.db')")
     sql("UPDATE replies SET at = at - 1000", "cards.db")
     lines(shell, "prune shop.db --older-than 15m --store cards.db")
@@ -270,7 +272,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
         "list missing.db": "'missing.db' does not exist",
         "prune shop.db --older-than 1 --store missing.db": "'missing.db' does not exist",
         "list empty.db": "empty.db is empty",
-        "list orders.py": "it is not a file of effactor",
+        "list purchases.py": "it is not a file of effactor",
         "list other.db": "it is not a file of effactor",
         "list newer.db": "it has format 99",
         "list shop.db --state done": "'done' is not one of 'running', ",
@@ -283,8 +285,8 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
         "prune shop.db --older-than 1month": "--older-than must be seconds, or such as",
         "prune shop.db": "missing option '--older-than'",
         "check shop.db nowhere": "there is no module 'nowhere'",
-        "check shop.db orders:Card": "programs must be functions with @program",
-        "check shop.db orders --renames orders:Card": "renames must be a mapping",
+        "check shop.db purchases:Card": "programs must be functions with @program",
+        "check shop.db purchases --renames purchases:Card": "renames must be a mapping",
     }.items():
         said = shop.effactor("runs", *command.split())
         assert (said.status, said.out, said.err.count("\n")) == (2, "", 1), command

@@ -1444,14 +1444,17 @@ async def test_a_reader_whose_time_is_up_goes_on_after_the_end_of_the_handler(
 
 
 async def test_readers_that_gave_up_are_forgotten_while_nothing_comes(system: ActorSystem) -> None:
-    ref = await system.spawn(Slow)
+    def futures() -> int:
+        gc.collect()
+        return sum(type(each) is asyncio.Future for each in gc.get_objects())
+
+    ref, before = await system.spawn(Slow), futures()
     stream = ref.ask_stream("late")
     first = asyncio.ensure_future(anext(stream))
     for _ in range(60):
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(anext(stream), 0.1)
-    gc.collect()
-    waiting = sum(type(each) is asyncio.Future for each in gc.get_objects())
+    waiting = futures() - before
     assert await first == "late"
     assert waiting < 40
 
