@@ -25,6 +25,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
+from effactor.programs import Sleep
 from effactor_interpreters.durable import driver, interpreter
 from effactor_interpreters.storage import database
 
@@ -143,9 +144,30 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
     assert file.read_bytes() == before
 
 
+@simulated
+async def test_a_handler_of_an_operation_is_refused_and_not_ignored() -> None:
+    with pytest.raises(TypeError, match=r"only subclasses of Effect; write handle\(on\(Sleep\)"):
+        await life(free_sleep(1), handlers={Sleep: print})
+
+
 async def test_a_missing_folder(file: Path) -> None:
     with pytest.raises(StoreFailed, match="check that its folder exists"):
         await life(pure(1), path=file / "shop.db")
+
+
+async def test_a_lock_that_cannot_be_written_makes_no_owner(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await life(pure(1), path=file)
+
+    def connect(path: str, real: Any = sqlite3.connect, **more: Any) -> Any:
+        # Not chmod, which does not bind root.
+        mode = "ro" if path.endswith("-owner") else "rw"
+        return real(f"file:{path}?mode={mode}", uri=True, **more)
+
+    monkeypatch.setattr(sqlite3, "connect", connect)
+    with pytest.raises(StoreFailed, match=r"read-only; allow writing .* its -owner file"):
+        await life(pure(1), path=file)
 
 
 async def test_the_next_owner_waits_but_not_for_ever(
