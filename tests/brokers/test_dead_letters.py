@@ -178,7 +178,8 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
 ) -> None:
     async def scenario(shop: Shop) -> None:
         rules: dict[str, Any] = {"tries": 3, "pause": spaced(20), "lease": 8}
-        shop.fails, clock = lambda job: job == "bad", asyncio.get_running_loop().time
+        shop.fails = lambda job: job == "bad"
+        clock = asyncio.get_running_loop().time
         send, stop = await shop.start(kind, **rules)
         await send("first")
         await send("bad")
@@ -303,7 +304,8 @@ def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> Non
 def test_an_event_that_is_sent_again_changes_tables(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
         app = App("app", broker=(broker := shop.connect()))
-        sums, shop.fails = app.Table("sums", default=int), lambda number: number == 1
+        sums = app.Table("sums", default=int)
+        shop.fails = lambda number: number == 1
 
         @app.agent(tries=1)
         async def adds(stream: StreamT[int]) -> None:

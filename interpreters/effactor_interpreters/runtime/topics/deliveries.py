@@ -69,8 +69,9 @@ class Deliveries:
         chance = self.system.world.random.random() if schedule.needs_chance else 0.0
         seconds = sum(schedule.delays(batch.tries, chance=chance)[-1:])
         pause = self.pause(seconds, lambda: self.acknowledge(batch, 0))
-        self._batch, self._paused = batch, self.system.loop.create_task(pause)
-        self._paused.add_done_callback(lambda _: self._wake())
+        task = self.system.loop.create_task(pause)
+        task.add_done_callback(lambda _: self._wake())
+        self._batch, self._paused = batch, task
         return None
 
     async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor.actors._envelope import SendOptions
 from effactor.errors import (
-    AskFailed,
     AskTimeout,
     MailboxFull,
     MessageDropped,
@@ -134,7 +133,7 @@ class GroupConsumer:
             except Exception as error:
                 if not cell.is_alive or cell.system.closing:
                     return self._ends()
-                is_its = isinstance(error, AskFailed) and error.message is found[0]
+                is_its = getattr(error, "message", None) is found[0]
                 seconds: float | None = _FULL_PAUSE
                 if not (is_its and isinstance(error, MailboxFull | MessageDropped)):
                     tries = tries or member.tries(0 if number else batch.tries)
