@@ -263,7 +263,7 @@ class Intake:
                     self.taken = self.handled = taken.start
                 return taken
         for turn, member in enumerate(self._members, 1):
-            batch = member.take(ahead=True, pauses=not self.is_kept)
+            batch = member.take(ahead=True, pauses=not (self.is_kept or self._ends))
             if batch is not None:
                 self._members = self._members[turn:] + self._members[:turn]
                 self._since = self._clock()

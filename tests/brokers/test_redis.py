@@ -136,7 +136,7 @@ def test_nobody_takes_over_before_the_lease_is_over(redis_server: RedisServer) -
             began, other = time.loop.time(), aiter(two.messages(billing))
             return await take(other, 1), time.loop.time() - began
 
-    assert run(main()) == ([1], pytest.approx(30.1, abs=0.1))  # with the first pause
+    assert run(main()) == ([1], pytest.approx(30, abs=0.1))
 
 
 def test_acknowledged_messages_do_not_stay_in_memory(redis_server: RedisServer) -> None:

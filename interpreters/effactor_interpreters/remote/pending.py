@@ -92,7 +92,9 @@ class PendingRequests:
         if self.requests.pop(request.number, None) is not None and request.process:
             token = None if request.envelope is None else request.envelope.cancellation
             cancels = int(token is not None and token.cancelled)
-            self._session.send(("send", request.process, "leave", request.number, "cancels", cancels))
+            self._session.send(
+                ("send", request.process, "leave", request.number, "cancels", cancels)
+            )
 
     # ------------------------------------------------------------ replies
 

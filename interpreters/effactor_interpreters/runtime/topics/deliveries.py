@@ -9,7 +9,8 @@ Actors, mailboxes, loops over messages and stream agents reach their `Member` th
 - A member keeps its lease during a pause, because the later messages of the key must wait anyway.
   It acknowledges first, so a crash during the pause repeats only the message that has failed.
 - A loop cannot be called again. It ends with its error, and its pause is made when the message
-  comes to the next loop.
+  comes to the next loop of the system. That pause counts from the start of the last try: a loop may
+  also have ended with a timeout, and a pause would leave the next one even less time.
 
 Rejected: a topic of its own for messages that wait for the next try. It would change the order.
 """
@@ -63,16 +64,27 @@ class Deliveries:
             if paused.result():
                 return self._batch
         batch = self._member.take(ahead=ahead)
-        if not pauses or batch is None or not 0 < batch.tries < self.rules.tries:
+        if not pauses or batch is None or (seconds := self._rest_of_pause(batch)) <= 0:
             return batch
-        schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # the error is gone
-        chance = self.system.world.random.random() if schedule.needs_chance else 0.0
-        seconds = sum(schedule.delays(batch.tries, chance=chance)[-1:])
         pause = self.pause(seconds, lambda: self.acknowledge(batch, 0))
         task = self.system.loop.create_task(pause)
         task.add_done_callback(lambda _: self._wake())
         self._batch, self._paused = batch, task
         return None
+
+    def _rest_of_pause(self, batch: Batch) -> float:
+        """Return the seconds until a loop may have a batch, and remember when that is."""
+        system, name, place = self.system, batch.id_of(0), (self.rules.describe(), batch.partition)
+        until = now = system.loop.time()
+        if 0 < batch.tries < self.rules.tries and place in system.topics.last_tries:
+            last, tries, began = system.topics.last_tries[place]
+            schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # no error here
+            chance = system.world.random.random() if schedule.needs_chance else 0.0
+            delays = schedule.delays(batch.tries, chance=chance)[tries if last == name else 0 :]
+            is_pausing = began > now + 0.001  # a timer may fire early by the clock's resolution
+            until = began if is_pausing else max(now, began + sum(delays))
+        system.topics.last_tries[place] = name, batch.tries, until
+        return until - now
 
     async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:
         """Wait, and *renew* the lease. Return False as soon as that fails or the member ends."""
