@@ -15,6 +15,7 @@ import paused_cart
 import pytest
 from redis_servers import Proxy, RedisServer, new_prefix
 from remote.test_losses import Network
+from typing_extensions import override
 
 from effactor import (
     Actor,
@@ -250,6 +251,37 @@ def test_no_message_is_lost_in_a_rolling_deployment(world: World) -> None:
     for name in "xyz":
         handled = [each for each in Noted.log if each.startswith(name)]
         assert handled == [f"{name}{number}" for number in range(12)]
+
+
+class SlowNetwork(Network):
+    """Replies of the server take long."""
+
+    @override
+    def new_client(self) -> Any:
+        client = super().new_client()
+        receive = client.receive
+
+        async def late() -> Any:
+            return await asyncio.sleep(0.2, await receive())
+
+        client.receive = late
+        return client
+
+
+# During `on_stopped`, and while the claim is given up.
+@pytest.mark.parametrize("after", [0.3, 0.9])
+async def test_no_message_overtakes_a_tell_during_a_stop(world: World, after: float) -> None:
+    server = RedisModel()
+    (one, here), (two, _) = _shop(SlowNetwork(server)), _shop(server)
+    async with one, two:
+        await one.ask(ADA, "0")
+        stopping = asyncio.ensure_future(here.deactivate(Noted, "ada"))
+        await asyncio.sleep(after)
+        for number in "1234":
+            await two.tell(ADA, number)
+        await stopping
+        await two.ask(ADA, "5")
+    assert "".join(filter(str.isdigit, Noted.log)) == "012345"
 
 
 async def test_after_a_loss_of_data_it_is_claimed_again_or_stopped(world: World) -> None:

@@ -10,6 +10,7 @@ from effactor.errors import ActorStopped, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.client import decode
 from effactor_interpreters.remote.encoding import codec_of, write_error, write_reply
+from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
@@ -133,8 +134,7 @@ class HostedActors:
 
     def _received(self, number: bytes, header: bytes, data: bytes) -> None:
         """Give a message to its actor."""
-        reply = self.reply_to(number.decode())
-        self.open[reply.number] = reply
+        reply = self.open[number.decode()] = self.reply_to(number.decode())
         reply.add_done_callback(lambda _: self.open.pop(reply.number, None))
         try:
             self._serve(decode(header), data, reply)
@@ -144,8 +144,9 @@ class HostedActors:
     def _serve(self, about: dict[str, Any], data: bytes, reply: RemoteReply) -> None:
         system, path = self._systems.get(about["system"]), about["path"]
         cell, reply.may_move = system and system.cells.get(path), about["may_move"]
-        if reply.may_move and cell is not None and cell.system.closing:
-            # It stops now, and not in its turn: a handler here may wait for the sender.
+        host = cell and reply.may_move and host_of(cell)
+        if cell and host and (cell.system.closing or not host.is_owner()):
+            # At a shutdown it stops now, and not in its turn: a handler may wait for the sender.
             call_when_stopped(cell, lambda _: reply.finish("moved"))
             cell.system.stop_cell(cell, "graceful")
         elif reply.may_move and (system is None or system.closing):
@@ -195,8 +196,7 @@ def _tell(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
 
 
 def _confirm(reply: RemoteReply, room: Future[None]) -> None:
-    error = None if room.cancelled() else room.exception()
-    if error is None:
+    if room.cancelled() or (error := room.exception()) is None:
         reply.finish("end")
     else:
         reply.set_exception(error)

@@ -243,7 +243,9 @@ class Activation:
         self._report()
         self._left = True
         store = self._activations.store
-        if store is not None:
+        # If another process got the actor now, later messages would overtake those that wait here.
+        stays = self._pending and self._activations.stand_in and not self.cell.system.closing
+        if store is not None and not stays:
             try:
                 yield from self.cell.finish(store.delete(self.name.key))
             except FATAL:
@@ -252,9 +254,8 @@ class Activation:
                 self._log("delete", "known_ids() returns it until it stops again", error)
 
     def _log(self, action: str, consequence: str, error: BaseException) -> None:
-        path = self.cell.full_path
         text = "the registry store failed to %s the id of %s; %s"
-        self.cell.system.log.error(text, action, path, consequence, exc_info=error)
+        self.cell.system.log.error(text, action, self.cell.full_path, consequence, exc_info=error)
 
     # ------------------------------------------------------------ failures
 
