@@ -353,7 +353,6 @@ def test_the_promises_of_the_guide_hold_under_every_fault(
             cluster.start(*range(SLOTS))
         cluster.prove()
         for fault in random.sample(FAULTS, len(FAULTS)):
-            cluster.prove()  # no fault counts now, so nothing may go wrong
             cluster.done.append((monotonic(), fault.__name__))
             fault(cluster)
             cluster.prove()

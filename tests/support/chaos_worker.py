@@ -12,11 +12,13 @@ import logging
 import os
 import random
 import signal
+from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from pathlib import Path
+from statistics import fmean
 from time import monotonic
 from typing import Any, Final
 from uuid import uuid4
@@ -77,6 +79,7 @@ STREAMS: Final = [
 ]
 
 _LOG: Final = "%(asctime)s %(process)d %(name)s %(message)s"
+_delays: Final = deque([0.0], maxlen=15)
 _may_handle: Final = asyncio.Event()
 
 
@@ -157,14 +160,16 @@ async def _keep_sending(send: Callable[[Letter], Awaitable[object]], way: str, k
     while True:
         at_once = random.choice([1, 1, 3])
         await asyncio.gather(*(_send(send, next(letters)) for _ in range(at_once)))
-        await asyncio.sleep(random.uniform(0.1, 0.3))
+        # Less on a busy machine, where the handlers would fall further and further behind.
+        await asyncio.sleep(random.uniform(0.1, 0.3) + min(1, 20 * fmean(_delays)))
 
 
 async def _note_delays() -> None:
     while True:
         due = monotonic() + TICK
         await asyncio.sleep(TICK)
-        if monotonic() > due + LATE:
+        _delays.append(monotonic() - due)
+        if _delays[-1] > LATE:
             note("late", detail=due)
 
 
