@@ -1,6 +1,7 @@
 """Three real processes and a real server under every kind of fault keep the guide's promises.
 
-A round has each fault once, in a random order, and takes about a minute. `make chaos` runs ten.
+A round has each fault once, in a random order, and takes about a minute. `make chaos` runs ten;
+in every second one, a fault can come while the processes recover from the last one.
 tests/support/chaos_history.py says how it is judged. A failure names the folder with the log.
 """
 
@@ -305,8 +306,9 @@ def fail_over_to_a_replica_that_is_behind(cluster: Cluster) -> None:
 
 def fill_the_server(cluster: Cluster) -> None:
     """It is full for longer than any lease, and can be drained meanwhile."""
+    began = monotonic()
+    cluster.prove()
     with cluster.fault(FULL):
-        began = cluster.history.proofs[-1][1]
         cluster.server.do("CONFIG", "SET", "maxmemory", 1)
         sleep(LEASE)
         stored = [t for t in cluster.history.traces.values() if t.way in {"group", "mailbox tell"}]
@@ -353,9 +355,12 @@ def test_the_promises_of_the_guide_hold_under_every_fault(
             cluster.start(*range(SLOTS))
         cluster.prove()
         for fault in random.sample(FAULTS, len(FAULTS)):
-            cluster.done.append((monotonic(), fault.__name__))
+            cluster.done.append((began := monotonic(), fault.__name__))
             fault(cluster)
-            cluster.prove()
+            is_grave = any(f.row != SHORT and f.ended > began for f in cluster.history.faults)
+            if not (round_ % 2 and is_grave and random.random() < 0.7):
+                cluster.prove()
+        cluster.prove()
         cluster.prove()
     history = cluster.history
     history.read()

@@ -205,10 +205,15 @@ class History:
                     merged[-1] = merged[-1][0], max(ended, merged[-1][1])
                 else:
                     merged.append((began, ended))
-            for index, (began, _) in enumerate(merged):
-                near = [span for span in merged[index : index + 100] if span[0] < began + PATIENCE]
-                if sum(end - start for start, end in near) > SURELY_SHORT:
-                    yield Fault(LONG, began, near[-1][1], frozenset({slot}))
+            for index, (first, ended) in enumerate(merged):
+                # After a proof, the server has heard of the process again.
+                until, total = min(first + PATIENCE, self._proved(ended)), 0.0
+                for start, end in merged[index:]:
+                    if start >= until:
+                        break
+                    if (total := total + end - start) > SURELY_SHORT:
+                        yield Fault(LONG, first, end, frozenset({slot}))
+                        break
 
     def _proved(self, time: float) -> float:
         """Return the end of the first proof that has begun after a time."""
