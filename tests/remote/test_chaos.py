@@ -272,20 +272,30 @@ def restart_the_server_without_data(cluster: Cluster) -> None:
     cluster.history.faults.append(Fault(DATA_LOSS, cluster.history.proofs[-1][0], monotonic()))
 
 
+def catch_up(replica: RedisServer, primary: RedisServer) -> None:
+    written = int(primary.info("master_repl_offset"))
+    block_until(lambda: int(replica.info("slave_repl_offset")) >= written)
+
+
 def new_replica(cluster: Cluster, port: int) -> RedisServer:
-    replica = cluster.new_server()
+    primary, replica = cluster.server, cluster.new_server()
     replica.follow(port)
     rewrites = "aof_rewrite_in_progress", "aof_rewrite_scheduled"  # then its file has everything
     block_until(lambda: all(replica.info(name) == "0" for name in rewrites))
+    catch_up(replica, primary)  # the writes begin to flow up to a second after the first copy
     return replica
 
 
 def fail_over_as_planned(cluster: Cluster) -> None:
+    """The steps of FAILOVER, which itself waits for up to a second: too long for this patience."""
     old, new = cluster.server, new_replica(cluster, cluster.server.port)
-    block_until(lambda: "state=online" in old.info("slave0"))
     with cluster.fault(SHORT):
-        old.hand_over(new)
+        old.do("CLIENT", "PAUSE", 1_000_000, "WRITE")
+        catch_up(new, old)
+        new.promote()
         cluster.use(new)  # the connections to the old one stay
+        old.do("REPLICAOF", "127.0.0.1", new.port)
+        old.do("CLIENT", "UNPAUSE")
     cluster.prove()
     old.stop()
 
@@ -293,8 +303,8 @@ def fail_over_as_planned(cluster: Cluster) -> None:
 def fail_over_to_a_replica_that_is_behind(cluster: Cluster) -> None:
     link = cluster.start_proxy(cluster.server.port)
     new = new_replica(cluster, link.port)
-    safe, written = monotonic(), int(cluster.server.info("master_repl_offset"))
-    block_until(lambda: int(new.info("slave_repl_offset")) >= written)
+    safe = monotonic()
+    catch_up(new, cluster.server)
     link.swallows = True
     link.silence()
     briefly()
