@@ -192,7 +192,16 @@ def restart_the_workers_in_order(cluster: Cluster) -> None:
     for slot in range(SLOTS):
         with cluster.fault(SHUTDOWN, slot):
             assert cluster.end(slot, signal.SIGTERM) == 0, cluster.story()
-            cluster.start(slot)
+            others = [pid for each, pid in cluster.workers.items() if each != slot]
+            with cluster.fault(SHORT):  # the new one gets a partition whose handler is at work
+                for pid in others:
+                    os.kill(pid, signal.SIGUSR1)
+                sleep(0.15 * PATIENCE)
+                cluster.start(slot)
+                sleep(0.1 * PATIENCE)
+                for pid in others:
+                    os.kill(pid, signal.SIGCONT)
+        cluster.prove()
 
 
 def pause_a_worker_briefly(cluster: Cluster) -> None:

@@ -1,7 +1,7 @@
 """A process of the chaos test: it sends and receives in every way, and writes down what happens.
 
 As a script, this module forks one for each request of `Owners`. SIGUSR1 makes the handlers of
-stored messages wait until SIGCONT, so that a kill or a pause finds them at work.
+stored messages wait until SIGCONT, so that a fault finds them at work.
 """
 
 from __future__ import annotations
