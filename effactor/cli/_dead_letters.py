@@ -12,11 +12,14 @@ from effactor._quoting import one_line
 from effactor.cli._console import WrongInput, document
 
 _URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
+SERVER: Final = (
+    click.Option(["--broker"], default="redis://localhost", help="The Redis server.", **_URL),
+    click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
+)
 _CHOICE: Final = (
     click.Argument(["names"], metavar="[TOPIC|ID]...", nargs=-1),
     click.Option(["--group"], metavar="NAME", help="Only those of this consumer group."),
-    click.Option(["--broker"], default="redis://localhost", help="The Redis server.", **_URL),
-    click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
+    *SERVER,
     click.Option(["--json", "as_json"], is_flag=True, help="Print the dead letters as JSON."),
 )
 _ALL: Final = click.Option(["--all", "every"], is_flag=True, help="Those of all topics.")

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any
 
 import click
 
 import effactor.cli._console as console
 from effactor.cli._console import FINE, WrongInput, level_option, progress, show_log
-from effactor.cli._dead_letters import dead_letters
+from effactor.cli._dead_letters import SERVER, dead_letters
 from effactor.cli._targets import load, load_module
 from effactor.stream_agents._app import App
 
 if TYPE_CHECKING:
-    from effactor_interpreters.brokers.redis.broker import Lag
+    from collections.abc import Awaitable, Callable
+
+    from effactor.topics._broker import Broker
 
 
 @click.group
@@ -25,50 +28,69 @@ def topics() -> None:
 topics.add_command(dead_letters)
 
 
-@topics.command("lag")
+@topics.command("lag", params=[*SERVER])
 @click.argument("topic", required=False)
-@click.option(
-    "--broker",
-    envvar="EFFACTOR_BROKER",
-    show_envvar=True,
-    metavar="URL",
-    default="redis://localhost",
-    help="URL of the Redis server.",
-)
-def show_lag(topic: str | None, broker: str) -> int:
+def show_lag(topic: str | None, **server: str) -> None:
     """Show the lag of consumer groups.
 
     The lag is the number of messages that a group has not handled yet. Without TOPIC, all topics
     are shown.
     """
-    try:
-        found = asyncio.run(_lag(broker))
-    except (OSError, ValueError) as error:
-        raise WrongInput(str(error)) from None
-    shown = [each for each in found if topic in {None, each.topic}]
-    if not shown:
-        console.text("there is no consumer group" + (f" of {topic}" if topic else ""))
-        return FINE
-    from rich.table import Table
-
-    table = Table(box=None, pad_edge=False)
-    for heading in ("topic", "group", "partition", "behind", "members"):
-        table.add_column(heading, justify="left" if heading in {"topic", "group"} else "right")
-    for each in shown:
-        table.add_row(*map(str, each))
-    console.output(table)
-    return FINE
+    rows = [
+        (group.topic, group.name, *partition, group.members)
+        for group in _ask(lambda broker: broker.groups(topic), **server)
+        for partition in enumerate(group.behind)
+    ]
+    _show(topic, ("partition", "behind", "members"), rows)
 
 
-async def _lag(server: str) -> list[Lag]:
+@topics.command("groups", params=[*SERVER])
+@click.argument("topic", required=False)
+def show_groups(topic: str | None, **server: str) -> None:
+    """List the consumer groups of TOPIC, or of all topics.
+
+    `behind` is the number of messages that a group has not handled yet, and `idle` the time since
+    it has had a member.
+    """
+    rows = [
+        (it.topic, it.name, it.members, sum(it.behind), timedelta(seconds=round(it.idle)))
+        for it in _ask(lambda broker: broker.groups(topic), **server)
+    ]
+    _show(topic, ("members", "behind", "idle"), rows)
+
+
+@topics.command("remove-group", params=[*SERVER])
+@click.argument("topic")
+@click.argument("group")
+def remove_group(topic: str, group: str, **server: str) -> None:
+    """Remove a consumer group that has no members, and delete the messages that only it needs."""
+    _ask(lambda broker: broker.remove_group(topic, group), **server)
+    console.text(f"removed the group {group} of {topic}")
+
+
+def _show(topic: str | None, numbers: tuple[str, ...], rows: list[Any]) -> None:
+    """Print a table. Names are never shortened, because other commands need them."""
+    table = [("topic", "group", *numbers), *([*map(str, row)] for row in rows)]
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    line = "  ".join(map("{{:{}{}}}".format, "<<>>>", widths))
+    none = "there is no consumer group" + (f" of {topic}" if topic else "")
+    console.document("\n".join(line.format(*row) for row in table) if rows else none)
+
+
+def _ask(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix: str) -> Any:
     # Here, because a worker may have another broker.
-    from effactor_interpreters.brokers.redis.broker import RedisBroker, lag
+    from effactor_interpreters.brokers.redis.broker import RedisBroker
 
-    broker = RedisBroker(server)
+    async def ask(server: Broker) -> Any:
+        try:
+            return await request(server)
+        finally:
+            await server.finish()
+
     try:
-        return await lag(broker.session)
-    finally:
-        await broker.session.close()
+        return asyncio.run(ask(RedisBroker(broker, prefix=prefix)))
+    except (OSError, ValueError, LookupError) as error:
+        raise WrongInput(str(error)) from None
 
 
 @click.command

@@ -21,7 +21,7 @@ from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
-from effactor.topics._topic import PAUSE, TRIES, check_tries
+from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries
 
 if TYPE_CHECKING:
     from collections.abc import (
@@ -280,6 +280,9 @@ class App:
                 reason = "has not started, and its broker connects no other processes"
                 raise ActorStopped(self.id, None, f"{reason}; write await app.start()")
             here = self._system = AppSystem(self, self._broker)
+            for agent in self.agents.values():  # whose workers may start later
+                for part in agent.topic.parts:
+                    self._broker.begin(Subscription(part, agent.group))
         return here
 
     async def stop(self, *, timeout: float | None = 10.0) -> None:

@@ -40,7 +40,7 @@ from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes
 from effactor.stream_agents._replies import Envelope
-from effactor.topics._broker import Output, Resent
+from effactor.topics._broker import TEMPORARY, Output, Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
@@ -202,7 +202,7 @@ class Intake:
     ) -> None:
         """Join the group."""
         self.topic: Final = topic
-        self.group: Final = group or f"{topic.app.id}-{uuid4().hex}"
+        self.group: Final = group or f"{TEMPORARY}{topic.app.id}-{uuid4().hex}"
         self.concurrency: Final = concurrency
         self.system: Final = topic.app.connected().system
         self.is_over: bool = False

@@ -3,6 +3,7 @@
 from effactor.topics._broker import (
     Batch,
     Broker,
+    Group,
     Listener,
     Member,
     MessageIterator,
@@ -23,6 +24,7 @@ __all__ = [
     "Broker",
     "Codec",
     "Encoded",
+    "Group",
     "Listener",
     "Member",
     "MessageIterator",

@@ -108,6 +108,39 @@ class Output(NamedTuple):
     done: Callable[..., object]
 
 
+TEMPORARY: Final = "~"
+"""Begins the name of a group that a server removes when the processes of its members are gone."""
+
+
+@final
+class Group(NamedTuple):
+    """The state of a consumer group. `Broker.groups` lists them.
+
+    Attributes:
+        topic: Name of the topic, or of the `RedisMailbox`.
+        name: Name of the group; "mailbox" for a mailbox.
+        members: Number of its members, in all processes.
+        behind: For each partition, the number of messages that the group has not acknowledged.
+        idle: Seconds since it has had a member; 0 if it has one, or if the broker is in memory.
+    """
+
+    topic: str
+    name: str
+    members: int
+    behind: tuple[int, ...]
+    idle: float = 0.0
+
+
+def check_removed(topic: str, group: str, members: int | None) -> None:
+    """Raise the errors of `Broker.remove_group`; *members* is None if there is no such group."""
+    if members is None:
+        raise LookupError(f"the topic {topic!r} has no group {group!r}")
+    if members:
+        raise ValueError(
+            f"the group {group!r} of {topic!r} has members ({members}); stop them first"
+        )
+
+
 class Listener(Protocol):
     """The receiver of a broker's messages: an actor system."""
 
@@ -282,7 +315,24 @@ class Broker(ABC):
 
     async def count_members(self, topic: str, group: str) -> int:
         """Return the number of members of a consumer group in all processes."""
-        return self.members(topic, group) or 0
+        return sum(each.members for each in await self.groups(topic) if each.name == group)
+
+    def begin(self, subscription: Subscription[Any]) -> None:
+        """Keep messages for the group of a subscription from now on, without joining it."""
+        self.join(subscription, _nothing).leave()
+
+    async def groups(self, topic: str | None = None) -> list[Group]:
+        """List the consumer groups of the topic of this name, or of all topics, sorted by name."""
+        raise NotImplementedError
+
+    async def remove_group(self, topic: str, group: str) -> None:
+        """Remove a consumer group, and delete the messages that no other group needs.
+
+        Raises:
+            LookupError: If there is no such group.
+            ValueError: If it has members.
+        """
+        raise NotImplementedError
 
     @abstractmethod
     async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:

@@ -9,12 +9,12 @@ time, so messages with the same key stay in order.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, final
+from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
 
 from typing_extensions import TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
 M = TypeVar("M")
 
@@ -43,7 +43,7 @@ class Assigned(NamedTuple):
 
 @dataclass(eq=False, slots=True, kw_only=True)
 class _Partition(Generic[M]):
-    """What a group knows of a partition. `dump` writes the fields in this order."""
+    """What a group knows of a partition."""
 
     holder: M | None = None
     is_busy: bool = False  # whether the holder handles messages from `next` on
@@ -94,7 +94,7 @@ class ConsumerGroup(Generic[M]):
         return sum(p.holder == member and p.until > now for p in self._partitions)
 
     def take(
-        self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False, least: int = 0
+        self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False
     ) -> Assigned | None:
         """Find the next messages for a member.
 
@@ -125,7 +125,7 @@ class ConsumerGroup(Generic[M]):
             self._turn = number + 1
             partition.holder, partition.is_busy, partition.left_since = member, True, None
             partition.until = now + lease
-            partition.lease = max(partition.lease + 1, least)
+            partition.lease += 1
             partition.tries += 1
             first, tries = partition.next, partition.tries - 1
             # What a member has left comes one by one: a message that takes too long, or stops who
@@ -136,14 +136,8 @@ class ConsumerGroup(Generic[M]):
             return Assigned(number, first, end, tries, partition.lease)
         return None
 
-    def acknowledge(
-        self, member: M, assigned: Assigned, end: int, now: float, *, goes_on: bool | None = None
-    ) -> bool:
+    def acknowledge(self, member: M, assigned: Assigned, end: int, now: float) -> bool:
         """Learn that a member has handled its messages before the offset *end*.
-
-        Args:
-            goes_on: Whether the member has gone on with the others, or given them back; None if it
-                waits for the result.
 
         Returns:
             Whether it may go on with the others. It must not if another lease of the partition has
@@ -157,13 +151,12 @@ class ConsumerGroup(Generic[M]):
         partition.until = now + self.members[member]
         # Members have joined since it took them.
         has_too_many = len(self.members) > 1 and self._held(member, now) > self.share
-        is_left = partition.next < partition.taken and goes_on is not False
-        if has_too_many and not (is_left and goes_on):
+        if has_too_many:
             partition.holder = None
-        partition.is_busy = partition.holder is not None and is_left
+        partition.is_busy = partition.holder is not None and partition.next < partition.taken
         if partition.is_busy:
             partition.tries = partition.tries or 1  # this member has the next one
-        return partition.is_busy and end < assigned.end and not has_too_many
+        return partition.is_busy and end < assigned.end
 
     def skip_to(self, number: int, offset: int) -> None:
         """Learn that a partition has lost its messages before *offset*."""
@@ -175,52 +168,14 @@ class ConsumerGroup(Generic[M]):
         """Return the offset of the first message of a partition that is not acknowledged."""
         return self._partitions[partition].next
 
-    def has_free(self, ends: Sequence[int], now: float) -> bool:
-        """Return whether there are messages that no member has."""
-        return any(
-            partition.next < end and (partition.is_free(now) or not partition.is_busy)
-            for partition, end in zip(self._partitions, ends, strict=True)
-        )
+    def behind(self, ends: Sequence[int]) -> tuple[int, ...]:
+        """Return how many messages of each partition are not acknowledged."""
+        return tuple(end - each.next for each, end in zip(self._partitions, ends, strict=True))
 
     def holds(self, member: M, number: int, lease: int) -> bool:
         """Return whether a member still has messages under a lease."""
         partition = self._partitions[number]
         return partition.holder == member and partition.lease == lease and partition.is_busy
-
-    def resume(self, member: M, had: Mapping[int, tuple[int, int]]) -> None:
-        """Learn what a member has really got: others have been lost on their way to it."""
-        for number, partition in enumerate(self._partitions):
-            if partition.holder == member and partition.is_busy:
-                lease, end = had.get(number, (None, 0))
-                # It has more than is known here if a server has lost its last writes.
-                partition.is_busy = partition.lease == lease and end <= partition.taken
-                partition.taken = end if partition.is_busy else partition.next
-
-    def dump(self) -> dict[str, Any]:
-        """Return what `load` makes the group of again, for members in several processes."""
-        return {
-            "members": self.members,
-            "turn": self._turn,
-            # Also in the partitions: a server forgets messages by it, without other knowledge.
-            "next": [partition.next for partition in self._partitions],
-            "partitions": [
-                [getattr(partition, name) for name in _Partition.__slots__]
-                for partition in self._partitions
-            ],
-        }
-
-    @classmethod
-    def load(cls, plain: Mapping[str, Any]) -> ConsumerGroup[M]:
-        """Make a group of what `dump` has returned."""
-        group = cls(plain["next"])
-        if "partitions" not in plain:
-            return group  # a new group
-        group.members.update(plain["members"])
-        group._turn = plain["turn"]
-        for partition, values in zip(group._partitions, plain["partitions"], strict=True):
-            for name, value in zip(_Partition.__slots__, values, strict=True):
-                setattr(partition, name, value)
-        return group
 
     def next_change(self, ends: Sequence[int], now: float) -> float | None:
         """Return when time alone lets a member take a message that none can take now, or None."""

@@ -20,7 +20,6 @@ from effactor import Actor, ActorRef, ActorSystem, stream_agents
 from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel
 from effactor.stream_agents import App
 from effactor.topics import Codec, Subscription, topic
-from effactor_interpreters.brokers.redis.broker import lag
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -110,7 +109,9 @@ def test_trimming_loses_no_message_that_is_pending(redis_server: RedisServer) ->
 
 def test_a_full_partition_loses_its_oldest_message(redis_server: RedisServer) -> None:
     async def main() -> Any:
-        broker = RedisBroker(VirtualTime(redis_server), prefix=new_prefix(), capacity=2)
+        broker = RedisBroker(
+            VirtualTime(redis_server), prefix=new_prefix(), capacity=2, overflow="drop_oldest"
+        )
         async with ActorSystem("shop", broker=broker) as system:
             waits, begins = aiter(system.messages(audit)), aiter(system.messages(billing))
             await system.publish(orders, Order(1))
@@ -178,7 +179,7 @@ def test_no_output_of_an_agent_is_lost_in_silence(
     partitions: int, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def main() -> Any:
-        broker = RedisBroker(RedisModel(), capacity=3)
+        broker = RedisBroker(RedisModel(), capacity=3, overflow="drop_oldest")
         app = stream_agents.App("shop", broker=broker)
         numbers = app.topic("numbers", value_type=int)
         doubles = app.topic("doubles", value_type=int, partitions=partitions)
@@ -197,14 +198,14 @@ def test_no_output_of_an_agent_is_lost_in_silence(
                 for number in range(3, 5):
                     await numbers.send(value=number)
                     await asyncio.sleep(60)
-                behind = {each.topic: each.behind for each in await lag(broker.session)}
+                behind = {each.topic: sum(each.behind) for each in await broker.groups()}
                 return behind, [letter.target for letter in slow.dead_letters]
 
     behind, lost = run(main())
     if partitions == 1:
-        assert (behind, lost) == ({"numbers": 0, "doubles": 5}, ["doubles"] * 2)
+        assert (behind, lost) == ({"numbers": 0, "doubles": 3}, ["doubles"] * 2)
     else:
-        assert (behind, lost) == ({"numbers": 5, "doubles": 0}, ["numbers"] * 2)
+        assert (behind, lost) == ({"numbers": 3, "doubles": 0}, ["numbers"] * 2)
         assert "topic 'doubles' has 1 partitions, not 2" in caplog.text
 
 

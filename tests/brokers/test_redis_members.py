@@ -53,7 +53,6 @@ def test_a_member_is_woken_after_a_crash_that_lost_the_servers_last_second() -> 
         reader, other = Reader(model), RedisBroker(model)
         waiting = asyncio.create_task(reader.take())
         await asyncio.sleep(0.1)
-        await other.session.call(("wake", numbers.name))  # so the server need not wake it again
         on_disk = copy.deepcopy(model._keys)  # pyright: ignore[reportPrivateUsage]
         await asyncio.sleep(0.1)
         model.stop()
@@ -96,23 +95,6 @@ def test_old_acknowledgements_do_not_count_at_a_server_that_has_lost_data(loses:
     assert run(main()) == [b"3", b"4"]
 
 
-def test_a_group_that_the_server_has_lost_begins_with_another_state() -> None:
-    """Else a member could write what it has decided from the messages of the lost one."""
-
-    async def main() -> list[Any]:
-        model = RedisModel()
-        session, states = RedisBroker(model).session, list[Any]()
-        for _ in range(2):
-            read = "HGET", f"{session.prefix}topic:numbers:groups", "readers"
-            states.append((await session.call(("begin", "numbers", 1, "readers"), read))[1])
-            model.stop(forgets=True)
-            model.start()
-        return states
-
-    first, second = run(main())
-    assert first != second
-
-
 def test_a_member_is_woken_after_the_server_has_forgotten_its_process() -> None:
     async def main() -> None:
         model = RedisModel()
@@ -120,8 +102,7 @@ def test_a_member_is_woken_after_the_server_has_forgotten_its_process() -> None:
         waiting = asyncio.create_task(reader.take())
         await asyncio.sleep(0.1)
         inbox = f"effactor:inbox:{reader.broker.session.process}"
-        await other.session.call(("DEL", inbox), ("wake", numbers.name))
-        await asyncio.sleep(4)  # until the process has noticed it
+        await other.session.call(("DEL", inbox))
         await other.publish(numbers, 1, None, None)
         assert await waiting
 
@@ -152,9 +133,10 @@ def test_a_message_that_comes_while_a_member_leaves_goes_to_another() -> None:
     async def main(pause: float) -> None:
         model, line = RedisModel(), RedisModel()
         line.new_client = lambda: slow(model.new_client())  # type: ignore[method-assign]
-        far, near = Reader(line), Reader(model)
+        far = Reader(line)
         await far.publish(1)
         batch = await far.take()
+        near = Reader(model)
         waiting = asyncio.create_task(near.take())
         await asyncio.sleep(1)
         far.member.acknowledge(batch, 1)

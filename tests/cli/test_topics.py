@@ -44,6 +44,26 @@ def test_lag_shows_what_each_group_has_not_handled(shell: Shell, redis_server: R
     )
 
 
+def test_groups_are_listed_and_removed(shell: Shell, redis_server: RedisServer) -> None:
+    name, where = "shop-" + "a.long.name." * 10, ("--broker", redis_server.url, "--prefix", "old:")
+
+    async def leave_two_messages() -> None:
+        async with ActorSystem(broker=RedisBroker(redis_server.url, prefix="old:")) as system:
+            await system.messages(Subscription(numbers, group=name)).aclose()
+            for number in range(2):
+                await system.publish(numbers, number)
+
+    asyncio.run(leave_two_messages())
+    rows = [
+        line.split()[:4] for line in shell.effactor("topics", "groups", *where).out.splitlines()
+    ]
+    assert rows == [["topic", "group", "members", "behind"], ["numbers", name, "0", "2"]]
+    assert shell.effactor("topics", "remove-group", "numbers", name, *where).status == 0
+    again = shell.effactor("topics", "remove-group", "numbers", name, *where)
+    assert (again.status, "has no group" in again.err) == (2, True)
+    assert shell.effactor("topics", "groups", *where).out == "there is no consumer group\n"
+
+
 def test_a_server_that_is_not_there_is_named_without_its_password(shell: Shell) -> None:
     result = shell.effactor("topics", "lag", "--broker", "redis://user:secret@127.0.0.1:1")
     assert (result.status, result.out) == (2, "")

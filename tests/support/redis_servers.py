@@ -27,7 +27,23 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-_SCRIPT: Final = SCRIPT.replace("redis.call('TIME')", "{KEYS[1], KEYS[2]}")
+_CLOCK: Final = """
+-- The time is that of the caller, also for how long the first pending entry of a group is idle.
+local function call(name, ...)
+  if name == 'TIME' then return {KEYS[1], KEYS[2]} end
+  local result, with = redis.call(name, ...), {...}
+  local now = KEYS[1] * 1000 + math.floor(KEYS[2] / 1000)
+  if name == 'XPENDING' and result[1] then
+    result[1][3] = now - redis.call('HGET', 'delivered', with[1] .. with[2])
+  elseif name == 'XCLAIM' or name == 'XAUTOCLAIM' then
+    redis.call('HSET', 'delivered', with[1] .. with[2], now)
+  elseif name == 'XREADGROUP' and result then
+    redis.call('HSET', 'delivered', with[7] .. with[2], now)
+  end
+  return result
+end
+"""
+_SCRIPT: Final = _CLOCK + SCRIPT.replace("redis.call", "call")
 _SHA: Final = sha1(_SCRIPT.encode(), usedforsecurity=False).hexdigest()
 
 

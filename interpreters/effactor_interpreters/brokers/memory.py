@@ -14,7 +14,16 @@ from typing_extensions import override
 
 from effactor._arguments import check_choice, count
 from effactor.errors import MailboxFull
-from effactor.topics._broker import Batch, Broker, Output, Resent, StoredLetter, no_group
+from effactor.topics._broker import (
+    Batch,
+    Broker,
+    Group,
+    Output,
+    Resent,
+    StoredLetter,
+    check_removed,
+    no_group,
+)
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
 if TYPE_CHECKING:
@@ -162,6 +171,23 @@ class MemoryBroker(Broker):
         """Count the members of a consumer group."""
         log = self._logs.get(topic)
         return len(log.groups[group].rules.members) if log and group in log.groups else 0
+
+    @override
+    async def groups(self, topic: str | None = None) -> list[Group]:
+        """List the consumer groups of a topic, or of all."""
+        return sorted(
+            Group(of, name, len(group.rules.members), group.rules.behind(log.ends()))
+            for of, log in self._logs.items()
+            for name, group in log.groups.items()
+            if topic in {None, of}
+        )
+
+    @override
+    async def remove_group(self, topic: str, group: str) -> None:
+        """Remove a consumer group, and delete the messages that only it needed."""
+        found = (each.members for each in await self.groups(topic) if each.name == group)
+        check_removed(topic, group, next(found, None))
+        self._logs[topic].end(group)
 
     @override
     async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:

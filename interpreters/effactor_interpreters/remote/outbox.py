@@ -10,6 +10,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.errors import MailboxFull, MessageDropped
+from effactor_interpreters.brokers.redis.broker import PAUSE
 from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
@@ -21,9 +22,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.redis.broker import RedisBroker
     from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-
-_PAUSE: Final = 0.1
-"""Seconds until a message that has found no room is sent again."""
 
 _AT_ONCE: Final = 100
 
@@ -88,7 +86,6 @@ class Outbox:
             self._send(len(self.unsent))
 
     def _send(self, most: int = _AT_ONCE) -> None:
-        self._broker.expect(self._topic)
         commands = [each.command for each in islice(self.unsent, most)]
         self._call = self._broker.session.call(*commands, adds=True)
         self._call.add_done_callback(partial(self._sent, len(commands)))
@@ -102,21 +99,21 @@ class Outbox:
             each = self.unsent.popleft()
             if error is not None:
                 each.stored.set_exception(error)
-            elif not self._settle(each, call.result()[number]):
+            elif not self._settle(each, call.result()[number], is_first=not number):
                 blocked.append(each)
         self.unsent.extendleft(reversed(blocked))
         self._refusals = self._refusals + 1 if len(blocked) == count else 0
         if blocked:
-            self._pause = asyncio.get_running_loop().call_later(_PAUSE, self._send)
+            self._pause = asyncio.get_running_loop().call_later(PAUSE, self._send)
         elif self.unsent:
             self._send()
 
-    def _settle(self, unsent: _Unsent, result: list[bytes]) -> bool:
+    def _settle(self, unsent: _Unsent, result: list[bytes], *, is_first: bool) -> bool:
         """Tell the sender the outcome; return False if the message waits for room."""
         try:
-            if result[0] != b"full":
-                self._broker.outcome(self._topic, self._capacity, [result])
-            elif self._waits(unsent.envelope):
+            tries = self._refusals * is_first
+            entry = self._broker.outcome(self._topic, self._capacity, [result], tries)
+            if entry == b"full" and self._waits(unsent.envelope):
                 return False
         except Exception as error:
             unsent.stored.set_exception(error)

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import os
-from collections import Counter
+from collections import Counter, deque
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
+from shlex import quote
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count, number
-from effactor.topics._broker import Broker, no_group
+from effactor._arguments import check_choice, check_type, count, number
+from effactor.errors import MailboxFull
+from effactor.topics._broker import Broker, Group, check_removed, no_group
 from effactor.topics._codecs import Codec
 from effactor_interpreters.brokers.redis.client import (
+    CONNECTING,
     decode,
     encode,
     pack,
@@ -21,7 +26,7 @@ from effactor_interpreters.brokers.redis.client import (
     unpack,
     wrong_partitions,
 )
-from effactor_interpreters.brokers.redis.consumer_group import GroupAtServer, Publication
+from effactor_interpreters.brokers.redis.consumer_group import Publication, RedisMember
 from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
 
@@ -32,39 +37,16 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Key, Subscription, Topic
 
 
-class Lag(NamedTuple):
-    """How far a consumer group is behind in a partition.
+_log = logging.getLogger("effactor.redis")
 
-    Attributes:
-        topic: Name of the topic.
-        group: Name of the group.
-        partition: Number of the partition.
-        behind: How many messages it has not acknowledged.
-        members: How many members the group has, for all partitions.
-    """
+_LONG: Final = 600
+"""Seconds without a member after which a start warns of a group."""
 
-    topic: str
-    group: str
-    partition: int
-    behind: int
-    members: int
+PAUSE: Final = 0.1
+"""Seconds until a message that has found no room is sent again."""
 
-
-async def lag(session: Session) -> list[Lag]:
-    """List all groups, by topic, group and partition."""
-    (topics,) = await session.call(("SMEMBERS", f"{session.prefix}topics"))
-    found: list[Lag] = []
-    for name in sorted(topics):
-        log = f"{session.prefix}topic:{name.decode()}"
-        counts, groups = await session.call(("HGETALL", log), ("HGETALL", f"{log}:groups"))
-        ends = dict(pairs(counts))
-        for group, state in pairs(groups):
-            rules = decode(state)
-            members = len(rules.get("members", ()))
-            for partition, first in enumerate(rules["next"]):
-                behind = int(ends.get(str(partition).encode(), 0)) - first
-                found.append(Lag(name.decode(), group.decode(), partition, behind, members))
-    return sorted(found)
+WARN_AFTER: Final = 100
+"""After so many such pauses, the log says which group holds the sender back."""
 
 
 class Extension(Protocol):
@@ -73,6 +55,36 @@ class Extension(Protocol):
     async def finish(self) -> None:
         """Finish its work; the session is closed next."""
         ...
+
+
+class _Sending(NamedTuple):
+    """A message on its way, and the future of `RedisBroker.outcome`."""
+
+    topic: Topic[Any]
+    message: Any
+    commands: list[tuple[Any, ...]]
+    stored: asyncio.Future[bytes]
+
+    @property
+    def place(self) -> tuple[str, int]:
+        return self.topic.name, self.commands[0][3]
+
+
+def _read_groups(results: list[Any]) -> list[Group]:
+    return sorted(
+        Group(topic.decode(), name.decode(), members, tuple(behind), idle / 1000)
+        for topic, name, members, idle, behind in results[0]
+    )
+
+
+def _warn_of_groups(results: list[Any]) -> None:
+    text = (
+        "the group %s has had no member for %d minutes, and holds back %d messages of the topic "
+        "%s; if it is no longer used: effactor topics remove-group %s %s"
+    )
+    for topic, name, _, behind, idle in _read_groups(results):
+        if any(behind):
+            _log.warning(text, name, idle // 60, sum(behind), topic, topic, quote(name))
 
 
 @final
@@ -86,8 +98,9 @@ class RedisBroker(Broker):
             `redis.asyncio.ConnectionPool`, whose settings are used; or a `RedisModel` in a
             simulation.
         prefix: Prefix of all keys in Redis.
-        capacity: Number of messages that a partition keeps for its groups. If there are more, the
-            oldest message becomes a dead letter.
+        capacity: Number of messages that a partition keeps for its groups.
+        overflow: What happens to a message for a full partition: the sender waits (`"block"`) or
+            gets `MailboxFull` (`"reject"`), or the oldest message is dropped (`"drop_oldest"`).
         patience: Seconds without contact to the server after which a process counts as dead.
         codec: Encodes messages and replies between actors whose types neither a handler nor the
             message declares.
@@ -99,12 +112,15 @@ class RedisBroker(Broker):
         *,
         prefix: str = "effactor:",
         capacity: int = 100_000,
+        overflow: Literal["block", "reject", "drop_oldest"] = "block",
         patience: float = 10.0,
         codec: Codec | None = None,
     ) -> None:
         """Create the broker. The first system that uses it connects to the server."""
         where = "RedisBroker"
         self._capacity = count(where, "capacity", capacity)
+        check_choice(where, "overflow", overflow, ("block", "reject", "drop_oldest"))
+        self._overflow = overflow
         number(where, "patience", patience, least=0.1)
         self.codec: Final = codec or Codec()
         check_type(where, "prefix", prefix, str, "a str")
@@ -123,9 +139,13 @@ class RedisBroker(Broker):
         self.session.renewals.append(self._renew)
         self.session.reconnections.append(self._look)
         self._wanted: Counter[str] = Counter()  # the topics of subscribers; "" stands for all
-        self._groups: dict[str, dict[str, GroupAtServer]] = {}  # by topic and name
+        self._members: dict[bytes, RedisMember] = {}  # by name
+        self._groups: dict[str, bytes] = {}  # of each topic, as the server has last named them
+        self._turns: Counter[str] = Counter()  # of the messages without a key, by topic
+        self._waiting: dict[tuple[str, int], deque[_Sending]] = {}  # for room in a partition
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
         self._number = 0
+        self._has_started = False
         self.extension: Extension | None = None
 
     @property
@@ -147,18 +167,25 @@ class RedisBroker(Broker):
     async def start(self) -> None:
         """Connect."""
         await self.session.start()
+        if not self._has_started:
+            self._has_started = True
+            self.session.send(("groups", "", 1000 * _LONG), read=_warn_of_groups)
 
     @override
     async def finish(self) -> None:
         """Wait until the server has everything, and leave it if no system needs it any more."""
-        for group in self._all_groups():
-            await group.idle()
+        if leaving := [member.task for member in self._members.values() if member.leaves]:
+            await asyncio.wait(leaving, timeout=CONNECTING)
         if not self._listeners:
             if self.extension is not None:
                 await self.extension.finish()
-            for group in self._all_groups():
-                group.end()
-            self._groups.clear()
+            for member in self._members.values():
+                member.task.cancel()  # its next call would connect again
+            for topic, _, _, stored in (each for line in self._waiting.values() for each in line):
+                if not stored.done():
+                    stored.set_exception(
+                        ConnectionError(f"{topic.name} is full, and {self} closed")
+                    )
             await self.session.close()
 
     # ------------------------------------------------------------ publishing
@@ -168,19 +195,53 @@ class RedisBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
     ) -> Awaitable[Any]:
         """Send a message to the server."""
-        commands = self.publishing(topic, message, key, sender, self._capacity, "drop_oldest")
-        self.expect(topic)
-        read = partial(self.outcome, topic, self._capacity)
-        outcome = self.session.call(*commands, adds=True, read=read)
-        return self._heard(outcome) if topic.compact else outcome
+        commands = self.publishing(topic, message, key, sender, self._capacity, self._overflow)
+        stored: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+        sending = _Sending(topic, message, commands, stored)
+        if self._waiting and sending.place in self._waiting:
+            self._waiting[sending.place].append(sending)
+        else:
+            self._send(sending, 0)
+        return self._heard(stored) if topic.compact else stored
 
-    def expect(self, topic: Topic[Any]) -> None:
-        """Let the groups of this process look for a message, after the call that is made next.
+    def _send(self, sending: _Sending, tries: int) -> None:
+        """Send a message; *tries* is 0, or counts from 1 if it is the first of those that wait."""
+        if tries and sending.stored.done():
+            self._next(sending.place)
+        else:
+            call = self.session.call(*sending.commands, adds=True)
+            call.add_done_callback(partial(self._sent, sending, tries))
 
-        :meta private:
-        """
-        for group in self._groups.get(topic.name, {}).values():
-            group.expect()
+    def _sent(self, sending: _Sending, tries: int, call: asyncio.Future[Any]) -> None:
+        topic, message, _, stored = sending
+        try:
+            entry = self.outcome(topic, self._capacity, call.result(), tries)
+            if entry == b"full" and self._overflow == "reject":
+                raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
+        except Exception as error:
+            if not stored.done():
+                stored.set_exception(error)
+        else:
+            if entry == b"full":
+                if not tries:
+                    self._waiting.setdefault(sending.place, deque()).append(sending)
+                if self._waiting[sending.place][0] is sending:
+                    pause = min(PAUSE, 0.005 * (1 + tries**2))
+                    asyncio.get_running_loop().call_later(pause, self._send, sending, tries + 1)
+                return
+            if not stored.done():
+                stored.set_result(entry)
+        if tries:
+            self._next(sending.place)
+
+    def _next(self, place: tuple[str, int]) -> None:
+        """Go on with the next message that waits for room in a partition."""
+        line = self._waiting[place]
+        line.popleft()
+        if line:
+            asyncio.get_running_loop().call_soon(self._send, line[0], 1)
+        else:
+            del self._waiting[place]
 
     def publishing(
         self,
@@ -197,14 +258,17 @@ class RedisBroker(Broker):
         """
         name, known = topic.name, encode(key)
         packed = b"" if message is None and topic.compact else pack(topic.codec.encode(message))
-        partition = "" if key is None else topic.partition_of(key)
+        if key is None:
+            # Processes that send only one message do not all begin with the same partition.
+            self._turns[name] = (self._turns[name] or int(self.session.process, 16)) + 1
+        partition = self._turns[name] % topic.partitions if key is None else topic.partition_of(key)
         origin = b""
         if sender is not None and (self._wanted[name] or self._wanted[""]):
             self._number += 1
             origin = f"{self.session.process}/{self._number}".encode()
             self._senders[origin] = sender
-        how = topic.partitions, partition, known, packed, origin, capacity, rule
-        commands: list[tuple[Any, ...]] = [("publish", name, *how)]
+        how = topic.partitions, partition, self._groups.get(name, b""), known, packed, origin
+        commands: list[tuple[Any, ...]] = [("publish", name, *how, capacity, rule)]
         if topic.compact:
             latest = f"{self.session.prefix}latest:{name}"
             commands.append(("HSET", latest, known, packed) if packed else ("HDEL", latest, known))
@@ -213,15 +277,31 @@ class RedisBroker(Broker):
     @override
     def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
         """Return a `Publication`."""
-        commands = self.publishing(topic, message, key, None, self._capacity, "drop_oldest")
-        return Publication(topic, commands, partial(self.outcome, topic, self._capacity))
+        rule = "drop_oldest" if self._overflow == "drop_oldest" else "exceed"
 
-    def outcome(self, topic: Topic[Any], capacity: int, results: list[Any]) -> bytes:
-        """Read what the server says of a message; return the number of our own entry, or b"".
+        def is_full(results: list[Any]) -> object:
+            self.outcome(topic, self._capacity, results)
+            return results[0][2]
+
+        return Publication(
+            topic, self.publishing(topic, message, key, None, self._capacity, rule), is_full
+        )
+
+    def outcome(
+        self, topic: Topic[Any], capacity: int, results: list[Any], tries: int = 0
+    ) -> bytes:
+        """Read what the server says of a message: the number of our own entry, b"", or b"full".
 
         :meta private:
         """
-        entry, lost = results[0]
+        entry, lost, slowest, groups = results[0]
+        if groups:
+            self._groups[topic.name] = groups
+        if entry == b"full" and tries == WARN_AFTER:
+            text = (
+                "a sender has waited 10 s for room in %s: the group %s has not handled %d messages"
+            )
+            _log.warning(text, topic.name, slowest.decode(), capacity)
         if entry == b"partitions":
             raise wrong_partitions(topic, int(lost))
         if lost:
@@ -267,9 +347,7 @@ class RedisBroker(Broker):
     def _renew(self) -> None:
         """Begin again: the server has forgotten this process."""
         self._senders.clear()
-        for group in self._all_groups():
-            group.begin()
-            group.look()
+        self._look()
 
     def _published(
         self, topic: bytes, sender: bytes, key: bytes, message: bytes, _end: bytes
@@ -285,33 +363,38 @@ class RedisBroker(Broker):
     @override
     def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
         """Join the consumer group of a subscription."""
-        topic: Any = subscription.topics
-        groups, name = self._groups.setdefault(topic.name, {}), str(subscription.group)
-        if name not in groups:
-            groups[name] = GroupAtServer(self.session, topic, name)
-        return groups[name].join(subscription.lease, wake)
-
-    def _all_groups(self) -> list[GroupAtServer]:
-        return [group for groups in self._groups.values() for group in groups.values()]
-
-    def _look(self) -> None:
-        """Let all groups look: the server may be another one, or have lost its last second."""
-        for group in self._all_groups():
-            group.look()
-
-    def _woken(self, topic: bytes) -> None:
-        for group in self._groups.get(topic.decode(), {}).values():
-            group.look()
+        self.begin(subscription)  # now, for what this process publishes next
+        self._number += 1
+        member = RedisMember(self.session, subscription, self._number, wake)
+        self._members[member.name.encode()] = member
+        member.task.add_done_callback(lambda _: self._members.pop(member.name.encode(), None))
+        return member
 
     @override
-    async def count_members(self, topic: str, group: str) -> int:
-        """Count the members of a group whose processes are there."""
-        session = self.session
-        (state,) = await session.call(("HGET", f"{session.prefix}topic:{topic}:groups", group))
-        members = decode(state).get("members", ()) if state else ()
-        processes = [member.partition("/")[0] for member in members]
-        inboxes = (f"{session.prefix}inbox:{each}" for each in processes)
-        return sum(await session.call(*(("EXISTS", inbox) for inbox in inboxes)))
+    def begin(self, subscription: Subscription[Any]) -> None:
+        """Let the server keep messages for a group, also if it loses its keys."""
+        topic: Any = subscription.topics
+        begin = "begin", topic.name, topic.partitions, subscription.group
+        self.session.send(begin, read=lambda found: self._groups.update({topic.name: found[0]}))
+
+    def _look(self) -> None:
+        for member in self._members.values():
+            member.reconnected()
+
+    def _woken(self, member: bytes, *news: bytes) -> None:
+        if member in self._members:
+            self._members[member].woken(*news)
+
+    @override
+    async def groups(self, topic: str | None = None) -> list[Group]:
+        """List the consumer groups of a topic, or of all."""
+        return _read_groups(await self.session.call(("groups", topic or "", 0)))
+
+    @override
+    async def remove_group(self, topic: str, group: str) -> None:
+        """Remove a consumer group, and delete the messages that only it needed."""
+        (members,) = await self.session.call(("remove", topic, group), once=True)
+        check_removed(topic, group, members)
 
     # ------------------------------------------------------------ dead letters
 

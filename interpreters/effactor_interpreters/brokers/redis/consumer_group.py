@@ -1,443 +1,334 @@
-"""A consumer group whose members are in several processes.
+"""`RedisMember`: a member of a consumer group, which is one of Redis's own in each partition.
 
-The server keeps what `ConsumerGroup` knows. A member reads it, decides by the same rules as in
-memory, and writes the outcome if no other process has written in the meantime; otherwise it decides
-again.
+Redis keeps the offsets, the pending entries, and how often each was delivered.
+
+- **The lease** of a partition is its pending entries: who has the first of them has the partition,
+  and the time for which that entry is idle is the age of the lease. Nobody else reads from the
+  partition until these entries are acknowledged, given back or too old. This alone keeps the order
+  of a key, and outputs are published only under it. A crash ends no lease, because a server cannot
+  tell a dead process from one whose handler blocks the event loop.
+- **Shares** only say who tries. Members attend a few times within the patience, and the server
+  divides the partitions among those that have. A message wakes one member of each group, so its
+  cost does not depend on their number. A member that is stuck for a lease steps back by itself,
+  and one that does not attend is struck off. Each change wakes all, to learn their shares.
+- **Tries.** What a member has left goes to the consumer "-", and comes one by one. Only its first
+  entry keeps its count, so a message that kills processes uses up no tries of its neighbours.
+- **Each call can be repeated**, by its nature or by `once`. Ids are never used again, so an old
+  acknowledgement does nothing at a server that has lost data.
+
+A message costs 14 commands: 8 to publish it and wake a member, 1 to hear that, 3 to take it and 2
+to acknowledge it. That is why entries are deleted only now and then, and why an acknowledgement
+that is in time and has no outputs is not fenced: that a message was handled is true in any case.
+
+What was rejected:
+
+- One value for the state of a group, changed by compare-and-set: each message woke all members.
+- A blocking `XREADGROUP`: it cannot be limited in bytes, and a paused process would go on reading.
+- Letting outputs wait for room: agents whose outputs lead back to them would wait for ever.
+  Outputs exceed the capacity instead, and slow their member down.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
+from math import inf
+from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.topics._broker import Batch, Output
-from effactor.topics._consumer_group import Assigned, ConsumerGroup
-from effactor_interpreters.brokers.redis.client import (
-    CONNECTING,
-    decode,
-    encode,
-    pairs,
-    wrong_partitions,
-)
+from effactor_interpreters.brokers.redis.client import CommandFailed, encode, wrong_partitions
 from effactor_interpreters.brokers.redis.dead_letters import read_entry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.topics._topic import Topic
+    from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.brokers.redis.session import Session
 
+_KEPT: Final = 100_000
+"""Bytes of a partition after which a member deletes what is handled, without waiting to attend."""
 
-@dataclass(eq=False, slots=True)
-class Held:
-    """Messages of a partition that a member has and has not handled all.
-
-    Attributes:
-        assigned: The last of them that came.
-        handled: Offset behind those that are handled.
-        until: When the lease ends, by the clock of the event loop.
-        is_due: Whether the handled messages must be reported to the server.
-        stops: Whether the next message goes to another member.
-        has_stopped: Whether the member has given back what is left.
-        outputs: What came of the messages before an offset, and is not published yet.
-    """
-
-    assigned: Assigned
-    handled: int
-    until: float
-    is_due: bool = False
-    stops: bool = False
-    has_stopped: bool = False
-    outputs: deque[tuple[int, Output]] = field(default_factory=deque[tuple[int, Output]])
-
-    def settle(self, handled: int) -> None:
-        """Learn that what came of the messages before an offset is published, or never will be."""
-        while self.outputs and self.outputs[0][0] <= handled:
-            self.outputs.popleft()[1].done()
-
-    @property
-    def partition(self) -> int:
-        """Number of the partition."""
-        return self.assigned.partition
-
-    @property
-    def lease(self) -> int:
-        """Number of the lease."""
-        return self.assigned.lease
-
-    @property
-    def end(self) -> int:
-        """Offset behind the last message."""
-        return self.assigned.end
-
-
-@final
-class RedisMember:
-    """A member of a consumer group at a Redis server."""
-
-    def __init__(
-        self, group: GroupAtServer, name: str, lease: float, wake: Callable[[], None]
-    ) -> None:
-        self.name: Final = name
-        self.lease: Final = lease
-        self.held: Final[list[Held]] = []
-        self.wants: bool = False  # whether it waits for messages
-        self.ahead: bool = False
-        self._group = group
-        self._wake = wake
-        self._ready: deque[Batch] = deque()
-        self._error: Exception | None = None
-
-    def take(self, *, ahead: bool = False) -> Batch | None:
-        """Return the next messages that this member is to handle, or None."""
-        if self._error is not None:
-            error, self._error = self._error, None
-            raise error
-        while self._ready:
-            batch = self._ready.popleft()
-            held = self._held(batch.partition, batch.lease)
-            if held is not None and self._has_time(held):
-                return batch
-            if held is not None:
-                held.is_due = held.has_stopped = True
-        self.wants, self.ahead = True, ahead
-        self._group.report()
-        return None
-
-    def _has_time(self, held: Held) -> bool:
-        """Tell whether another message may begin: so quick ones never overlap those of others."""
-        return held.until - asyncio.get_running_loop().time() >= self.lease / 2
-
-    def fail(self, error: Exception) -> None:
-        """Raise an error when messages are taken next. After that, it tries again."""
-        if self.wants:
-            self.wants, self._error = False, error
-            self._wake()
-
-    def give(self, assigned: Assigned, entries: list[Any], now: float) -> None:
-        """Learn which messages this member has got."""
-        self.wants = False
-        held = self._held(assigned.partition, assigned.lease)
-        if held is None:
-            held = Held(assigned, assigned.first, 0.0)
-            self.held.append(held)
-        held.assigned, held.until = assigned, now + self.lease
-        messages = [read_entry(fields) for _, fields in entries]
-        if not messages:  # there was no room for them any more
-            held.handled, held.is_due, self.wants = assigned.end, True, True
-            self._group.report()
-            return
-        places, ids = zip(*(map(int, entry.split(b"-")) for entry, _ in entries), strict=True)
-        tries, lease = assigned.tries, assigned.lease
-        first = places[0] - 1
-        batch = Batch(self._group.topic, assigned.partition, first, messages, tries, lease, ids)
-        self._ready.append(batch)
-        self._wake()
-
-    def _held(self, partition: int, lease: int) -> Held | None:
-        for held in self.held:
-            if held.partition == partition and held.lease == lease:
-                return held
-        return None
-
-    def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
-        """Say how many messages have been handled; return whether to go on with the others."""
-        held = self._held(batch.partition, batch.lease)
-        if held is None:
-            for output in outputs:
-                output.done()
-            return False
-        held.handled = max(held.handled, batch.first + handled)
-        held.outputs += ((held.handled, output) for output in outputs)
-        is_left = handled < len(batch.messages)
-        held.is_due = True
-        held.has_stopped = is_left and (held.stops or not self._has_time(held))
-        self._group.report()
-        return is_left and not held.has_stopped
-
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
-        """Return the output that stores a message as a dead letter."""
-        entry = f"{batch.first + number + 1}-{batch.ids[number]}"
-        about = encode(
-            [batch.topic, batch.partition, self._group._name, batch.id_of(number), reason]
-        )
-        command = "give_up", batch.topic, batch.partition, entry, about
-        return Output(Publication(self._group._topic, [command], len), lambda: None)
-
-    def leave(self, *, ends: bool = False) -> None:
-        """Leave the group, which may end with its last member."""
-        self._group.leave(self, ends=ends)
+_SLOW: Final = 1.0
+"""Seconds for which a member takes nothing after its outputs have exceeded a capacity."""
 
 
 class Publication(NamedTuple):
-    """A message that is published when another one is acknowledged.
-
-    Attributes:
-        topic: Its topic.
-        commands: What publishes it.
-        read: Learns their results.
-    """
+    """What publishes an output; *read* learns the results, and says if the partition is full."""
 
     topic: Topic[Any]
     commands: list[tuple[Any, ...]]
     read: Callable[[list[Any]], object]
 
 
-class _Look(NamedTuple):
-    """What the server has told of a group.
+@dataclass(eq=False, slots=True)
+class _Partition:
+    """What a member knows of a partition. Times are those of the event loop."""
 
-    Attributes:
-        time: The server's time, in seconds.
-        counts: How many messages each partition has had, and other fields of the topic.
-        state: What `ConsumerGroup` has dumped; empty if the group has ended.
-        gone: Members whose processes are dead.
-        sent: The time of the event loop before that time.
-        received: The time of the event loop after it.
-    """
-
-    time: float
-    counts: dict[bytes, int]
-    state: bytes
-    gone: list[str]
-    sent: float
-    received: float
-
-    @classmethod
-    def read(cls, found: list[Any], sent: float) -> _Look:
-        """Read the server's reply, which has just come."""
-        (seconds, microseconds), topic, state, gone = found
-        return cls(
-            int(seconds) + int(microseconds) / 1_000_000,
-            {key: int(value) for key, value in pairs(topic)},
-            state or b"",
-            [name.decode() for name in gone],
-            sent,
-            asyncio.get_running_loop().time(),
-        )
-
-    def ends(self, partitions: int) -> list[int]:
-        """Return how many messages each partition has had."""
-        return [self.counts.get(b"%d" % number, 0) for number in range(partitions)]
+    number: int
+    news: int = maxsize  # the place up to which there may be messages; 0 if there are none
+    not_before: float = 0.0  # when to try again
+    last: bytes = b"0-0"  # the last entry that this member has read
+    lease: int = 0  # its number stays until another member has read something
+    until: float = 0.0  # when the lease ends
+    # The entries of each batch, by the identity of the batch, and those that are not handled.
+    batches: dict[int, tuple[Batch, list[bytes]]] = field(default_factory=lambda: {})  # noqa: PIE807
+    open: dict[bytes, None] = field(default_factory=dict[bytes, None])
+    handled: list[bytes] = field(default_factory=list[bytes])  # and not acknowledged
+    outputs: list[Output] = field(default_factory=list[Output])  # of these
+    is_due: bool = False  # whether the server must hear of it
+    has_stopped: bool = False  # whether the open entries are to be given back
+    has_begun: bool = False  # whether a handler may have had the first of them
+    kept: int = 0  # bytes that were read since entries were last deleted
 
 
 @final
-class GroupAtServer:
-    """What the members of a consumer group in this process ask of the server, in turns."""
+class RedisMember:
+    """A member of a consumer group. One task does all that it asks of the server, in turns."""
 
-    def __init__(self, session: Session, topic: Topic[Any], name: str) -> None:
-        self.topic: Final = topic.name
-        self._session = session
-        self._topic = topic
-        self._name = name
-        self._log_key = f"{session.prefix}topic:{topic.name}"
-        self._members: dict[str, RedisMember] = {}
-        self._left: dict[str, bool] = {}  # who is to leave, and whether the group may end
-        self._checks: dict[str, tuple[Any, ...]] = {}  # of the topics of outputs
-        self._count = 0  # of all members so far
-        self._is_due = False
-        self._known: _Look | None = None
-        self._is_current = False  # whether the server has promised to say when that changes
-        self._task: asyncio.Task[None] | None = None
-        self._timer: asyncio.TimerHandle | None = None
-        self.begin()
+    def __init__(
+        self,
+        session: Session,
+        subscription: Subscription[Any],
+        number: int,
+        wake: Callable[[], None],
+    ) -> None:
+        topic: Any = subscription.topics
+        self.name: Final = f"{session.process}/{number}/{round(1000 * subscription.lease)}"
+        self._session, self._wake, self._lease = session, wake, subscription.lease
+        self._topic: Topic[Any] = topic
+        self._group = str(subscription.group)
+        self._clock = asyncio.get_running_loop().time
+        # For so long attending counts: with a short lease, others need not wait for the patience.
+        self._span = min(session.patience, max(self._lease, session.patience / 4))
+        self._partitions = [_Partition(number) for number in range(topic.partitions)]
+        self._share: deque[_Partition] = deque()  # in the order in which they are tried
+        self._ready: Batch | None = None
+        self._error: Exception | None = None
+        self._wants = self._ahead = False  # whether it waits for messages, and for which
+        self._attends_at = self._listed_until = self._slow_until = 0.0
+        self._active_until = self._clock() + self._lease
+        self._attended = 0  # the time of the server then
+        self.leaves: str = ""  # "leaves" or "ends", as soon as it does
+        self._changed = asyncio.Event()
+        self.task: Final = asyncio.create_task(self._work(), name=f"consumer group {self._group}")
 
-    def begin(self) -> None:
-        """Let the server keep for the group all that this process publishes from now on."""
-        self._session.send(("begin", self._topic.name, self._topic.partitions, self._name))
+    def take(self, *, ahead: bool = False) -> Batch | None:
+        """Return the next messages that this member is to handle, or None."""
+        if self._error is not None:
+            error, self._error = self._error, None
+            raise error
+        batch, self._ready, now = self._ready, None, self._clock()
+        self._active_until = now + self._lease
+        if batch is not None and id(batch) in (partition := self._of(batch)).batches:
+            if not partition.has_stopped and self._has_time(partition):
+                partition.has_begun = True
+                return batch
+            partition.has_stopped = True
+        self._wants, self._ahead = True, ahead
+        self._changed.set()
+        return None
 
-    def join(self, lease: float, wake: Callable[[], None]) -> RedisMember:
-        """Add a member."""
-        self._count += 1
-        name = f"{self._session.process}/{self._count}"
-        member = self._members[name] = RedisMember(self, name, lease, wake)
-        self.report()
-        return member
+    def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
+        """Say how many messages have been handled; return whether to go on with the others."""
+        partition, now = self._of(batch), self._clock()
+        if id(batch) not in partition.batches:
+            for output in outputs:
+                output.done()
+            return False
+        entries, is_left = partition.batches[id(batch)][1], handled < len(batch.messages)
+        new = [entry for entry in entries[:handled] if entry in partition.open]
+        for entry in new:
+            del partition.open[entry]
+        partition.handled += new
+        partition.outputs += outputs
+        # After the event loop was blocked, the server must hear of this before the next handler.
+        is_wanted = partition in self._share and now < self._listed_until
+        if not is_left:
+            del partition.batches[id(batch)]
+        elif not self._has_time(partition) or (new and not is_wanted):
+            partition.has_stopped, partition.has_begun = True, not new
+        if new or not any(each.news for each in self._share if each is not partition):
+            self._active_until = now + self._lease
+        partition.is_due = True
+        self._changed.set()
+        return is_left and not partition.has_stopped
 
-    def leave(self, member: RedisMember, *, ends: bool) -> None:
-        """Take a member out."""
-        if member.name in self._members:
-            member.wants = False
-            self._left[member.name] = ends  # with the next turn, which tells what it has handled
-            self.report()
+    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+        """Return the output that stores a message as a dead letter."""
+        held = self._of(batch).batches.get(id(batch))  # if not, the output is not used
+        about = encode([batch.topic, batch.partition, self._group, batch.id_of(number), reason])
+        command = "give_up", batch.topic, batch.partition, held and held[1][number], about
+        return Output(Publication(self._topic, [command], len), lambda: None)
 
-    def look(self) -> None:
-        """Ask the server whether there is something new, as soon as a member wants messages."""
-        self._is_current = False
-        if any(member.wants for member in self._members.values()):
-            self.report()
+    def leave(self, *, ends: bool = False) -> None:
+        """Leave the group, which may end with its last member."""
+        self.leaves = self.leaves or ("ends" if ends else "leaves")
+        self._changed.set()
 
-    def expect(self) -> None:
-        """Look after a message of this process, so that the server need not wake it."""
-        if self._is_current:
-            idle = f"{self._session.prefix}idle:{self.topic}"
-            self._session.send(("SREM", idle, self._session.process))
-            self.look()
+    def woken(self, partition: bytes = b"", place: bytes = b"") -> None:
+        """Learn of a message; without arguments, that anything may have changed."""
+        if partition:
+            found = self._partitions[int(partition)]
+            found.news = max(found.news, int(place))
+        else:
+            self._attends_at = 0.0
+            for each in self._partitions:
+                each.news, each.not_before = maxsize, 0.0
+        self._changed.set()
 
-    def report(self) -> None:
-        """Tell the server soon what the members have handled, and what they want."""
-        self._is_due = True
-        if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._work(), name=f"consumer group {self._name}")
+    def reconnected(self) -> None:
+        """Check everything: the server may be another one, or have lost its last second."""
+        for each in self._partitions:
+            each.is_due |= bool(each.open)
+        self.woken()
 
-    async def idle(self) -> None:
-        """Wait until the server has all that the members have said, if it is there."""
-        if self._task is not None:
-            await asyncio.wait([self._task], timeout=CONNECTING)
+    def _of(self, batch: Batch) -> _Partition:
+        return self._partitions[batch.partition]
 
-    def end(self) -> None:
-        """Ask nothing more: no system here uses the server."""
-        self._members.clear()
-        if self._task is not None:
-            self._task.cancel()  # its next call would connect again
-        if self._timer is not None:
-            self._timer.cancel()
+    def _has_time(self, partition: _Partition) -> bool:
+        """Tell whether another message may begin: so quick ones never overlap those of others."""
+        return partition.until - self._clock() >= self._lease / 2
+
+    # ------------------------------------------------------------ the server
 
     async def _work(self) -> None:
-        while self._is_due and self._members:
-            self._is_due = False
+        while True:
+            self._changed.clear()
             try:
-                await self._take_turn()
-            except ConnectionError:
+                due = await self._turn()
+            except (CommandFailed, ValueError) as error:
+                if self.leaves:
+                    raise
+                due = self._attends_at = self._clock() + self._span / 3
+                if self._wants:  # `take` raises it; the next one tries again
+                    self._wants, self._error = False, error
+                    self._wake()
+            except OSError:
                 return  # the session has ended
-            except Exception as error:
-                self._is_current = False
-                for member in self._members.values():
-                    member.fail(error)
-
-    async def _take_turn(self) -> None:
-        """Tell the server what was handled and who has left, and give messages to members.
-
-        Nothing here is changed before the server has taken it: so another turn can do the same.
-        """
-        session, topic, members = self._session, self._topic, list(self._members.values())
-        known, clock = await self._current(), asyncio.get_running_loop().time
-        state, ends = known.state, known.ends(topic.partitions)
-        if known.counts.get(b"partitions", topic.partitions) != topic.partitions:
-            raise wrong_partitions(topic, known.counts[b"partitions"])
-        age = clock() - known.received
-        now = known.time + age
-        began = known.sent + age  # not after `now`, so that no lease ends later here than there
-        rules = ConsumerGroup[str].load(decode(state))
-
-        left = dict(self._left)
-        for name in known.gone:
-            rules.leave(name)
-        said = [(member, held, held.handled) for member in members for held in member.held]
-        stopped = {held for _, held, _ in said if held.has_stopped}
-        for member in members:
-            rules.join(member.name, member.lease)
-            rules.resume(
-                member.name, {held.partition: (held.lease, held.end) for held in member.held}
-            )
-        outputs: list[tuple[Held, Output]] = []  # of messages that count as handled now
-        goes_on: dict[Held, bool] = {}
-        for member, held, handled in said:
-            if held.is_due:
-                since = rules.acknowledged(held.partition)
-                if rules.holds(member.name, held.partition, held.lease):
-                    outputs += (
-                        (held, each) for end, each in held.outputs if since < end <= handled
-                    )
-                goes_on[held] = rules.acknowledge(
-                    member.name, held.assigned, handled, now, goes_on=held not in stopped
-                )
-        for name in left:
-            rules.leave(name)
-        # Leases are numbered by the clock, so that a server that has lost data uses none again.
-        take = partial(rules.take, ends=ends, now=now, least=int(now * 1_000_000))
-        found = [
-            (member, assigned)
-            for member in members
-            if member.wants and (assigned := take(member.name, ahead=member.ahead)) is not None
-        ]
-
-        kept, groups = encode(rules.dump()), f"{self._log_key}:groups"
-        if kept != state:
-            publications: list[Publication] = [output.publication for _, output in outputs]
-            published = [command for each in publications for command in each.commands]
-            reads = [("XRANGE", *self._range(assigned)) for _, assigned in found]
-            writes: list[tuple[Any, ...]] = [("HSET", groups, self._name, kept)]
-            if any(left.values()) and not rules.members:
-                writes = [("HDEL", groups, self._name)]
-            changed = {held.partition for _, held, _ in said if held.is_due}
-            if any(left.values()):
-                changed = set(range(topic.partitions))
-            writes += [("forget", topic.name, number) for number in sorted(changed)]
-            if rules.has_free(ends, now):
-                writes.append(("wake", topic.name))
-            sinks = {each.topic.name: each.topic for each in publications}
-            before = [("when", groups, self._name, state)]
-            before += [await self._check_partitions(sink) for sink in sinks.values()]
-            look = "look", topic.name, self._name
-            commands = *before, *reads, *published, *writes, look, ("last_entry",)
-            sent, self._is_current = clock(), True
-            results = await session.call(*commands)
-            if len(results) < len(commands):
-                self._is_current, self._is_due = False, True  # another process was faster
-                self._checks.clear()
+            if due == inf:
                 return
-            new = self._known = _Look.read(results[-2], sent)
-            self._is_due |= bool(new.gone) or new.counts != known.counts
-            if new.counts != known.counts and rules.has_free(new.ends(topic.partitions), now):
-                session.send(("wake", topic.name))  # others have looked before this write
-            at = len(before) + len(reads)
-            for each in publications:
-                each.read(results[at:])
-                at += len(each.commands)
-            # What came before must be here: tables have to know what others have changed.
-            await session.inbox.heard(results[-1])
-            for (member, assigned), entries in zip(found, results[len(before) :], strict=False):
-                member.give(assigned, entries, began)
-        for name in left:
-            del self._left[name], self._members[name]
-        for member, held, handled in said:
-            if held.handled == handled and held.has_stopped == (held in stopped):
-                held.is_due = False
-            held.settle(handled)
-            if not rules.holds(member.name, held.partition, held.lease):
-                held.settle(held.end)
-                member.held.remove(held)
-            elif held in goes_on:
-                held.until, held.stops = began + member.lease, not goes_on[held]
-        self._set_timer(rules, ends, now)
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(due + 0.001):  # a timer may fire a little early
+                    await self._changed.wait()
 
-    async def _current(self) -> _Look:
-        """Return what the server knows: what it has told last, if that is still true."""
-        session, topic, clock = self._session, self._topic, asyncio.get_running_loop().time
-        known = self._known if self._is_current else None
-        # Not for long: the server's clock may be set.
-        if not known or not known.state or clock() - known.received > session.patience:
-            begin = "begin", topic.name, topic.partitions, self._name  # if the server has lost it
-            sent, self._is_current = clock(), True
-            _, found = await session.call(begin, ("look", topic.name, self._name))
-            known = self._known = _Look.read(found, sent)
-        return known
+    async def _turn(self) -> float:
+        """Do what is due; return when the next turn is, or infinity after the last one."""
+        leaves = self.leaves
+        for partition in self._partitions:
+            # Not before the consumer has gone on: a handler may still have the first entry.
+            gives_back = partition.open and (leaves or (partition.has_stopped and self._wants))
+            if partition.is_due or gives_back:
+                await self._report(partition, gives_back=bool(gives_back))
+        now = self._clock()
+        is_active = self._wants or now < self._active_until
+        if leaves or now >= self._attends_at or (self._share and not is_active):
+            await self._attend(leaves or ("active" if is_active else "stuck"))
+        if leaves:
+            return inf
+        due = inf if self._wants or not self._share else self._active_until
+        for partition in list(self._share) if self._wants else ():
+            if partition.news and (self._ahead or not partition.open):
+                start = max(partition.not_before, self._slow_until)
+                due = min(due, start)
+                if start <= now and not (partition.is_due or partition.has_stopped):
+                    await self._read(partition)
+                    break
+        return min(due, self._attends_at)
 
-    async def _check_partitions(self, topic: Topic[Any]) -> tuple[Any, ...]:
-        """Make sure that outputs can be published; return the command that checks it again."""
-        if topic.name not in self._checks:
-            place = f"{self._session.prefix}topic:{topic.name}", "partitions"
-            (known,) = await self._session.call(("HGET", *place))
-            if known is not None and int(known) != topic.partitions:
-                raise wrong_partitions(topic, int(known))
-            self._checks[topic.name] = "when", *place, known or ""
-        return self._checks[topic.name]
+    async def _attend(self, state: str) -> None:
+        """Say that this member is there, or leaves, and learn its share."""
+        topic, sent = self._topic, self._clock()
+        self._attends_at = sent + self._span / 3
+        how = self._group, self.name, state, round(1000 * self._span)
+        forgets = [command for each in self._partitions for command in self._forget(each, 1)]
+        attend = "attend", topic.name, topic.partitions, *how
+        (count, self._attended, *share), *_ = await self._session.call(attend, *forgets)
+        if int(count) != topic.partitions and not self.leaves:
+            raise wrong_partitions(topic, int(count))
+        self._listed_until = sent + self._span
+        if set(share) != {each.number for each in self._share}:
+            self._share = deque(self._partitions[number] for number in share)
 
-    def _range(self, assigned: Assigned) -> tuple[str, str, str]:
-        """Say where the messages are: Redis counts from 1."""
-        return (f"{self._log_key}:{assigned.partition}", str(assigned.first + 1), str(assigned.end))
+    def _forget(self, partition: _Partition, least: int) -> list[tuple[Any, ...]]:
+        """Return the command that deletes handled entries, if there may be so many bytes."""
+        if partition.kept < least:
+            return []
+        partition.kept = int(bool(partition.open))
+        return [("forget", self._topic.name, partition.number)]
 
-    def _set_timer(self, rules: ConsumerGroup[str], ends: list[int], now: float) -> None:
-        """Look again when time alone lets a member take a message."""
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
-        is_wanted = any(member.wants for member in self._members.values())
-        if is_wanted and (change := rules.next_change(ends, now)) is not None:
-            loop = asyncio.get_running_loop()
-            # Or earlier, because the member that has the messages may be gone.
-            delay = min(change - now + 0.001, self._session.patience)
-            self._timer = loop.call_later(delay, self.look)
+    async def _read(self, partition: _Partition) -> None:
+        """Take the next messages of a partition, unless another member has its lease."""
+        sent, news, after = self._clock(), partition.news, next(reversed(partition.open), b"")
+        partition.news = 0
+        where = self._topic.name, partition.number, self._group, self.name
+        try:
+            (found,) = await self._session.call(("take", *where, partition.last, after, news))
+        except CommandFailed:
+            partition.news = maxsize
+            raise
+        wait, has_more, tries, lease, heard, entries = found
+        if has_more:
+            partition.news = max(partition.news, news)
+        if wait:
+            partition.not_before = self._clock() + wait / 1000
+            partition.is_due |= bool(after)  # its own lease has ended, which a report finds out
+        if heard:  # tables have to know what the member before has changed
+            await self._session.inbox.heard(heard)
+        if not entries:
+            return
+        self._share.remove(partition)
+        self._share.append(partition)
+        if not after:
+            partition.has_begun = False
+            partition.lease = max(lease or self._attended, partition.lease + 1)
+        names = [name for name, _ in entries]
+        places, ids = zip(*(map(int, name.split(b"-")) for name in names), strict=True)
+        messages = [read_entry(fields) for _, fields in entries]
+        batch = Batch(where[0], where[1], places[0] - 1, messages, tries, partition.lease, ids)
+        partition.batches[id(batch)] = batch, names
+        partition.open |= dict.fromkeys(names)
+        partition.last, partition.until = names[-1], sent + self._lease
+        partition.kept += sum(100 + len(fields[1]) for _, fields in entries)
+        self._ready, self._wants = batch, False
+        self._wake()
+
+    async def _report(self, partition: _Partition, *, gives_back: bool) -> None:
+        """Acknowledge what is handled, with its outputs; renew the lease, or give it back."""
+        sent, handled, outputs = self._clock(), partition.handled[:], partition.outputs[:]
+        where = f"{self._session.prefix}topic:{self._topic.name}:{partition.number}", self._group
+        first = next(iter(partition.open), None)
+        publications: list[Publication] = [output.publication for output in outputs]
+        sinks = list({each.topic.name: each.topic for each in publications}.values())
+        commands: list[tuple[Any, ...]] = [("fits", sink.name, sink.partitions) for sink in sinks]
+        if is_fenced := bool(outputs or first or not self._has_time(partition)):
+            last = next(reversed(partition.open), handled[-1] if handled else "0")
+            commands.append(("holds", *where, self.name, last))
+        at = len(commands)
+        commands += (command for each in publications for command in each.commands)
+        commands += (("XACK", *where, *handled[n : n + 1000]) for n in range(0, len(handled), 1000))
+        if gives_back:
+            commands.append(("give_back", *where, self.name, int(partition.has_begun)))
+        elif first:
+            commands.append(("XCLAIM", *where, self.name, 0, first, "JUSTID"))
+        commands += self._forget(partition, _KEPT)
+        results = await self._session.call(*commands, once=is_fenced)
+        for sink, known in zip(sinks, results, strict=False):
+            if known != 1:
+                raise wrong_partitions(sink, int(known))
+        is_held = not is_fenced or results[at - 1] == 1
+        for each in publications if is_held else ():
+            if each.read(results[at:]) and each.topic.name != self._topic.name:
+                self._slow_until = self._clock() + _SLOW
+            at += len(each.commands)
+        del partition.handled[: len(handled)], partition.outputs[: len(outputs)]
+        partition.until, partition.is_due = sent + self._lease, bool(partition.handled)
+        if gives_back or not is_held:
+            outputs += partition.outputs
+            partition.batches, partition.open, partition.handled, partition.outputs = {}, {}, [], []
+            partition.news, partition.last, partition.is_due = maxsize, b"", False
+        partition.has_stopped &= bool(partition.open)
+        for output in outputs:
+            output.done()

@@ -8,6 +8,7 @@ import marshal
 from collections import deque
 from hashlib import sha1
 from importlib import import_module
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor_interpreters.brokers.redis.client import CommandFailed, to_bytes
@@ -118,7 +119,7 @@ class RedisModel:
                 return table({to_bytes(name): to_lua(each) for name, each in several.items()})
             if isinstance(value, list):
                 return table([to_lua(each) for each in several])
-            return False if value is None else value
+            return to_bytes(value) if isinstance(value, str) else False if value is None else value
 
         def call(name: bytes, *parts: Any) -> Any:
             return to_lua(self._keys.do(name, *map(to_bytes, parts)))
@@ -236,12 +237,21 @@ class ModelClient:
         self.lose()
 
 
+class _Group:
+    """A consumer group of a stream."""
+
+    def __init__(self, last: _Number) -> None:
+        self.last = last
+        self.pending: dict[_Number, tuple[bytes, float, int]] = {}  # with whom, since, how often
+
+
 class _Stream:
     """A stream."""
 
     def __init__(self) -> None:
         self.entries: dict[_Number, list[bytes]] = {}
         self.last: _Number = (0, 0)
+        self.groups: dict[bytes, _Group] = {}
 
     def between(self, first: _Number, last: _Number) -> Iterator[list[Any]]:
         """Yield the entries from one number to another, as replies have them."""
@@ -335,12 +345,6 @@ class _Keys:
         self._put(key, values)
         return len(values) - before
 
-    def do_hsetnx(self, key: bytes, field: bytes, value: bytes) -> int:
-        return 0 if self.do_hexists(key, field) else self.do_hset(key, field, value)
-
-    def do_hexists(self, key: bytes, field: bytes) -> int:
-        return int(field in self._get(key, dict))
-
     def do_hget(self, key: bytes, field: bytes) -> bytes | None:
         value: bytes | None = self._get(key, dict).get(field)
         return value
@@ -351,19 +355,14 @@ class _Keys:
     def do_hscan(self, key: bytes, *_: bytes) -> list[Any]:
         return [b"0", self.do_hgetall(key)]
 
-    def do_hvals(self, key: bytes) -> list[bytes]:
-        return list(self._get(key, dict).values())
+    def do_hmget(self, key: bytes, *fields: bytes) -> list[bytes | None]:
+        return [self.do_hget(key, field) for field in fields]
 
     def do_hdel(self, key: bytes, *fields: bytes) -> int:
         values = self._get(key, dict)
         gone = sum(values.pop(field, None) is not None for field in fields)
         self._put(key, values)
         return gone
-
-    def do_hincrby(self, key: bytes, field: bytes, change: bytes) -> int:
-        value = int(self.do_hget(key, field) or 0) + int(change)
-        self.do_hset(key, field, b"%d" % value)
-        return value
 
     def do_sadd(self, key: bytes, *members: bytes) -> int:
         return self.do_hset(key, *(each for member in members for each in (member, b"")))
@@ -429,5 +428,66 @@ class _Keys:
         key, after = arguments[-2:]
         milliseconds, number = _number(after)
         last: _Number = (_LAST, _LAST)
-        found = list(self._get(key, _Stream).between((milliseconds, number + 1), last))
-        return [[key, found[:count]]] if found else None
+        found = list(
+            islice(self._get(key, _Stream).between((milliseconds, number + 1), last), count)
+        )
+        return [[key, found]] if found else None
+
+    # ------------------------------------------------------------ consumer groups
+
+    def _group(self, key: bytes, name: bytes) -> _Group:
+        groups: dict[bytes, _Group] = self._get(key, _Stream).groups
+        if name not in groups:
+            raise CommandFailed("NOGROUP No such key or consumer group")
+        return groups[name]
+
+    def do_xgroup(self, what: bytes, key: bytes, name: bytes, *arguments: bytes) -> None:
+        """Consumers are not modelled: the script deletes only those without pending entries."""
+        stream: _Stream = self._get(key, _Stream)
+        if what == b"CREATE":
+            stream.groups[name] = _Group(stream.last if arguments[0] == b"$" else (0, 0))
+            self._put(key, stream)
+        elif what == b"DESTROY":
+            stream.groups.pop(name, None)
+
+    def do_xinfo(self, _: bytes, key: bytes) -> list[Any]:
+        groups = self._get(key, _Stream).groups.items()
+        return [[0, name, 0, 0, 0, len(it.pending), 0, b"%d-%d" % it.last] for name, it in groups]
+
+    def do_xreadgroup(self, _: bytes, name: bytes, consumer: bytes, *rest: bytes) -> Any:
+        group = self._group(rest[-2], name)
+        found = self.do_xread(*rest[:-1], b"%d-%d" % group.last)
+        for entry, _fields in found[0][1] if found else ():
+            group.last = _number(entry)
+            group.pending[group.last] = consumer, self.now, 1
+        return found
+
+    def do_xpending(self, key: bytes, name: bytes, first: bytes, last: bytes, *rest: bytes) -> Any:
+        least, most = _number(first), _number(last)
+        return [
+            [b"%d-%d" % number, consumer, round(1000 * (self.now - since)), count]
+            for number, (consumer, since, count) in self._group(key, name).pending.items()
+            if least <= number <= most and rest[1:] in {(), (consumer,)}
+        ][: int(rest[0])]
+
+    def do_xack(self, key: bytes, name: bytes, *entries: bytes) -> None:
+        for entry in entries if name in self._get(key, _Stream).groups else ():
+            self._group(key, name).pending.pop(_number(entry), None)
+
+    def do_xclaim(self, key: bytes, name: bytes, consumer: bytes, *rest: bytes) -> list[Any]:
+        pending, number = self._group(key, name).pending, _number(rest[1])
+        found = self.do_xrange(key, rest[1], rest[1])
+        if not found:
+            pending.pop(number, None)
+        elif number in pending:
+            count = int(rest[3]) if b"RETRYCOUNT" in rest else pending[number][2]
+            pending[number] = consumer, self.now, count
+        return found
+
+    def do_xautoclaim(self, key: bytes, name: bytes, consumer: bytes, *rest: bytes) -> list[Any]:
+        """Claim one entry."""
+        found = self.do_xpending(key, name, rest[1], b"+", b"2")
+        if not found:
+            return [b"0-0", []]
+        how = b"0", found[0][0], b"RETRYCOUNT", b"%d" % (found[0][3] + 1)
+        return [found[1][0] if found[1:] else b"0-0", self.do_xclaim(key, name, consumer, *how)]

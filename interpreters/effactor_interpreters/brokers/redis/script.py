@@ -14,13 +14,14 @@ from __future__ import annotations
 from hashlib import sha1
 from typing import Final
 
-FORMAT: Final = 3
+FORMAT: Final = 4
 """Number of the way in which the script and its callers write their data. Another one needs a new
 number: processes that use different ones must not share keys."""
 
 COMMANDS: Final = """
-del evalsha exists get getdel hdel hexists hget hgetall hincrby hscan hset hsetnx hvals pexpire pttl
-sadd script|load set sismember smembers srem sunion time xadd xdel xlen xrange xread xrevrange xtrim
+del evalsha exists get getdel hdel hget hgetall hmget hscan hset pexpire pttl sadd script|load set
+sismember smembers srem sunion time xack xadd xautoclaim xclaim xdel xgroup|create
+xgroup|delconsumer xgroup|destroy xinfo|groups xlen xpending xrange xread xreadgroup xrevrange xtrim
 """.split()  # noqa: SIM905 - a list would take a line for each
 """What a user of the server must be allowed. A test compares it with the code and the guide."""
 
@@ -34,10 +35,10 @@ function own.send(to, ...)
 end
 
 -- Send to each of some sets of processes, and forget those that are gone. Return the number of the
--- entry that the caller itself gets, or ''.
+-- entry that the caller itself gets, or '', and how many there were.
 function own.send_all(sets, ...)
-  local mine = ''
-  for _, to in ipairs(redis.call('SUNION', unpack(sets))) do
+  local mine, all = '', redis.call('SUNION', unpack(sets))
+  for _, to in ipairs(all) do
     local entry = own.send(to, ...)
     if not entry then
       for _, set in ipairs(sets) do redis.call('SREM', set, to) end
@@ -45,13 +46,15 @@ function own.send_all(sets, ...)
       mine = entry
     end
   end
-  return mine
+  return mine, #all
 end
 
 -- Send to a process that still has a system of this name: else it may never read the entry.
 function own.send_to_system(name, to, ...)
   return redis.call('SISMEMBER', prefix .. 'system:' .. name, to) == 1 and own.send(to, ...)
 end
+
+local function key_of(...) return table.concat({prefix .. 'topic', ...}, ':') end
 
 local function is_alive(other) return redis.call('EXISTS', prefix .. 'inbox:' .. other) == 1 end
 
@@ -73,7 +76,10 @@ end
 
 -- Be in a set of processes. The dead are taken out, and the set ends after its last process.
 function own.stay(set, patience)
-  redis.call('SADD', set, process)
+  local is_new = redis.call('SADD', set, process) == 1
+  local topic = is_new and set:match('^subscribers:(.*)', #prefix + 1)
+  local heard = topic == '' and redis.call('SMEMBERS', prefix .. 'topics') or {topic or nil}
+  for _, each in ipairs(heard) do redis.call('HDEL', key_of(each), 'quiet') end
   if own.keep(set, patience) then living(set) end
 end
 
@@ -83,52 +89,328 @@ function own.last_entry()
   return last and last[1] or '0-0'
 end
 
--- Wake the members of consumer groups that have found no message.
-function own.wake(topic)
-  local idle = prefix .. 'idle:' .. topic
-  own.send_all({idle}, 'wake', topic)
-  redis.call('DEL', idle)
+-- ------------------------------------------------------------ topics; see consumer_group.py
+-- The hash of a topic has `partitions`; `state`, its groups with their members; `groups`, the time
+-- when it began and their names; `quiet`, if it has no other subscribers; `id`, that of its last
+-- entry; and for each partition N: N, the place of its last entry;
+-- `floor:N`, a place before its first one; `wake:N`, the member of each group whose share it is.
+
+local function microseconds()
+  local time = redis.call('TIME')
+  return time[1] * 1000000 + time[2]
 end
 
--- Add an entry with these fields to a partition. It has its place, and a number for its id. That
--- follows the clock: if the server loses data, places are used again, and ids are not.
-function own.append(topic, partition, ...)
-  local log = prefix .. 'topic:' .. topic
-  local time, id = redis.call('TIME'), redis.call('HGET', log, 'id') or 0
-  id = string.format('%.0f', math.max(time[1] * 1000000 + time[2], id + 1))
-  redis.call('HSET', log, 'id', id)
-  local place = redis.call('HINCRBY', log, partition, 1)
-  redis.call('XADD', log .. ':' .. partition, place .. '-' .. id, ...)
-  own.wake(topic)
+-- Do a command on a stream or a group that may be missing.
+local function try(...)
+  local is_done, result = pcall(redis.call, ...)
+  local text = not is_done and tostring(result)
+  if text and not (text:find('NOGROUP') or text:find('no such key')) then error(result) end
+  return is_done and result or {}
 end
 
--- Publish a message. Return the number of the entry that the caller itself gets, or '', and the
--- message for which there is no room any more, or ''; or what is wrong.
-function own.publish(topic, partitions, partition, key, message, sender, capacity, rule)
-  local log, lost = prefix .. 'topic:' .. topic, ''
-  local known = redis.call('HGET', log, 'partitions')
-  if known and message ~= '' then
-    if known ~= partitions then return {'partitions', known} end
-    if partition == '' then partition = redis.call('HINCRBY', log, 'turn', 1) % known end
-    local place = log .. ':' .. partition
-    if redis.call('XLEN', place) >= tonumber(capacity) then
-      if rule == 'reject' then return {'full', ''} end
-      local oldest = redis.call('XRANGE', place, '-', '+', 'COUNT', 1)[1]
-      redis.call('XDEL', place, oldest[1])
-      lost = oldest[2][2]
-    end
-    own.append(topic, partition, key, message)
+-- Return the index of the row that begins with a name, and the row.
+local function find(rows, name, column)
+  for index, row in ipairs(rows) do
+    if row[column or 'name'] == name then return index, row end
   end
+end
+
+local function state_of(topic)
+  return cjson.decode(redis.call('HGET', key_of(topic), 'state') or '{"groups":[]}')
+end
+
+-- Delete the entries that all groups have acknowledged. Return the group that is furthest behind.
+function own.forget(topic, partition)
+  local stream, least = key_of(topic, partition)
+  for _, group in ipairs(try('XINFO', 'GROUPS', stream)) do
+    local first = group[6] > 0 and redis.call('XPENDING', stream, group[2], '-', '+', 1)[1][1]
+    local place, id = string.match(first or group[8], '(%d+)-(%d+)')
+    local needed = {tonumber(place), id + (first and 0 or 1), group[2]}
+    if not least or needed[1] < least[1] or needed[1] == least[1] and needed[2] < least[2] then
+      least = needed
+    end
+  end
+  if least then redis.call('XTRIM', stream, 'MINID', string.format('%.0f-%.0f', unpack(least))) end
+  return least and least[3] or ''
+end
+
+local function wake(member, ...) return own.send(member:match('^[^/]*'), 'wake', member, ...) end
+
+-- Return the member of a group whose share a partition is: the first one, if there is only one.
+local function holder(group, partition, partitions)
+  local count = math.min(group.active, partitions)
+  local index = math.floor(((partition + 1) * count - 1) / partitions) + 1
+  return count > 0 and group.members[index].name
+end
+
+-- Strike off who has left or is gone, remove groups that have ended, and save the state.
+local function settle(topic, state, now)
+  local groups, names = {}, {state.since}
+  for _, group in ipairs(state.groups) do
+    local members, stuck = {}, {}
+    for _, member in ipairs(group.members) do
+      if member.ends > now then
+        table.insert(member.state == 'active' and members or stuck, member)
+      else
+        group.has_changed = 1
+        for number = 0, state.partitions - 1 do
+          local stream = key_of(topic, number)
+          if not try('XPENDING', stream, group.name, '-', '+', 1, member.name)[1] then
+            try('XGROUP', 'DELCONSUMER', stream, group.name, member.name)
+          end
+          own.forget(topic, number)
+        end
+      end
+    end
+    group.active = #members
+    for _, member in ipairs(stuck) do members[#members + 1] = member end
+    for _, member in ipairs(group.has_changed and members or {}) do wake(member.name) end
+    state.has_changed, group.has_changed = state.has_changed or group.has_changed, nil
+    group.members = members
+    if members[1] or now < (group.ends or math.huge) then
+      groups[#groups + 1], names[#names + 1] = group, group.name
+    else
+      state.has_changed = 1
+      for number = 0, state.partitions - 1 do
+        try('XGROUP', 'DESTROY', key_of(topic, number), group.name)
+        if own.forget(topic, number) == '' then redis.call('DEL', key_of(topic, number)) end
+      end
+    end
+  end
+  local fields = {'groups', cjson.encode(names), 'partitions', state.partitions}
+  for number = 0, state.has_changed and state.partitions - 1 or -1 do
+    local holders = {}
+    for index, group in ipairs(groups) do
+      -- Nobody has the name "-": so each message looks whether a temporary group has ended.
+      holders[index] = holder(group, number, state.partitions) or group.ends and '-' or ''
+    end
+    redis.call('HSET', key_of(topic), 'wake:' .. number, table.concat(holders, ' '))
+  end
+  state.groups, state.has_changed = groups, nil
+  redis.call('HSET', key_of(topic), 'state', cjson.encode(state), unpack(fields))
+  if not groups[1] then
+    redis.call('HDEL', key_of(topic), 'partitions', 'quiet')
+    redis.call('SREM', prefix .. 'topics', topic)
+  end
+  return fields[2]
+end
+
+local function tidy(topic)
+  local state, now = state_of(topic), math.floor(microseconds() / 1000)
+  if state.groups[1] then settle(topic, state, now) end
+  return state, now
+end
+
+-- Return a group. If it is new, it begins with the next message of each partition.
+local function group_of(topic, state, partitions, name, now)
+  if not state.groups[1] then state.partitions = tonumber(partitions) end
+  local _, group = find(state.groups, name)
+  if group or state.partitions ~= tonumber(partitions) then return group end
+  group = {name = name, members = {}, seen = now, has_changed = 1}
+  group.ends = name:sub(1, 1) == '~' and now + 60000 or nil
+  state.groups[#state.groups + 1], state.since = group, state.since or now
+  redis.call('SADD', prefix .. 'topics', topic)
+  for number = 0, partitions - 1 do
+    if not find(try('XINFO', 'GROUPS', key_of(topic, number)), name, 2) then
+      redis.call('XGROUP', 'CREATE', key_of(topic, number), name, '$', 'MKSTREAM')
+    end
+  end
+  return group
+end
+
+-- Let groups begin. Return the field `groups`.
+function own.begin(topic, partitions, ...)
+  local state, now = state_of(topic), math.floor(microseconds() / 1000)
+  for _, name in ipairs({...}) do group_of(topic, state, partitions, name, now) end
+  return settle(topic, state, now)
+end
+
+-- Note that a member is "active" or "stuck", or that it "leaves" or "ends" its group. Return the
+-- number of partitions, the time, and its share.
+function own.attend(topic, partitions, name, member, how, span)
+  local state, time = state_of(topic), microseconds()
+  local now = math.floor(time / 1000)
+  local group, result = group_of(topic, state, partitions, name, now), {state.partitions, time}
+  if state.partitions ~= tonumber(partitions) then return result end
+  local index, before = find(group.members, member)
+  local ends = (how == 'active' or how == 'stuck') and now + span or 0
+  group.members[index or #group.members + 1] = {name = member, state = how, ends = ends}
+  group.seen, group.has_changed = now, not (before and before.state == how) and 1 or nil
+  group.ends = group.ends and now + span + member:match('%d+$')
+  if how == 'ends' and not group.members[2] then group.ends = 0 end
+  settle(topic, state, now)
+  for number = 0, partitions - 1 do
+    if holder(group, number, state.partitions) == member then result[#result + 1] = number end
+  end
+  return result
+end
+
+-- Remove a group, unless it has members. Return their number; false if there is no such group.
+function own.remove(topic, name)
+  local state, now = tidy(topic)
+  local _, group = find(state.groups, name)
+  if group and not group.members[1] then
+    group.ends = 0
+    settle(topic, state, now)
+  end
+  return group and #group.members
+end
+
+-- List the groups of a topic, or of all, that no member has attended for so many milliseconds.
+function own.groups(only, least)
+  local found = {}
+  for _, topic in ipairs(only ~= '' and {only} or redis.call('SMEMBERS', prefix .. 'topics')) do
+    local state, now = tidy(topic)
+    for _, group in ipairs(state.groups) do
+      local idle, behind = group.members[1] and 0 or math.max(0, now - group.seen), {}
+      for number = 0, idle >= tonumber(least) and state.partitions - 1 or -1 do
+        local stream, place = key_of(topic, number), redis.call('HGET', key_of(topic), number) or 0
+        local _, about = find(try('XINFO', 'GROUPS', stream), group.name, 2)
+        local count = about and place - about[8]:match('%d+') + about[6] or 0
+        behind[number + 1] = math.max(0, math.min(count, redis.call('XLEN', stream)))
+      end
+      found[#found + 1] = {topic, group.name, #group.members, idle, behind}
+    end
+  end
+  return found
+end
+
+-- Return 1 if an entry is pending with a member. If not, the call ends here.
+function own.holds(stream, group, member, entry)
+  return #try('XPENDING', stream, group, entry, entry, 1, member)
+end
+
+-- Return 1 if a topic has this number of partitions, or none. If not, the call ends here.
+function own.fits(topic, partitions)
+  local known = redis.call('HGET', key_of(topic), 'partitions') or partitions
+  return known == partitions and 1 or known
+end
+
+-- Free the pending entries of a member. Return the tries of the first one.
+function own.give_back(stream, group, member, has_begun)
+  local pending = redis.call('XPENDING', stream, group, '-', '+', 1000000000, member)
+  local tries = pending[1] and math.max(0, pending[1][4] - 1 + has_begun) or 0
+  for index, entry in ipairs(pending) do
+    local count = index == 1 and tries or 0
+    redis.call('XCLAIM', stream, group, '-', 0, entry[1], 'RETRYCOUNT', count, 'JUSTID')
+  end
+  redis.call('XGROUP', 'DELCONSUMER', stream, group, member)
+  return tries
+end
+
+-- Give a member entries up to a place. It has read up to `last`, and has those up to `after`, or
+-- none. Return: milliseconds to wait; whether there may be more; the tries of the first entry; if
+-- the partition has changed hands, the time and the last entry of the inbox; and the entries.
+function own.take(topic, partition, group, member, last, after, place)
+  local stream, tries, entries, bytes = key_of(topic, partition), 0, {}, 0
+  local _, about = find(try('XINFO', 'GROUPS', stream), group, 2)
+  if not about then
+    if find(state_of(topic).groups, group) then -- only the stream is lost
+      redis.call('XGROUP', 'CREATE', stream, group, 0, 'MKSTREAM')
+    end
+    return {100, 1, 0, 0, '', {}}
+  end
+  local first = about[6] > 0 and redis.call('XPENDING', stream, group, '-', '+', 1)[1]
+  if after ~= '' then
+    if not first or first[2] ~= member then return {1000, 1, 0, 0, '', {}} end
+    redis.call('XCLAIM', stream, group, member, 0, first[1], 'JUSTID')
+  elseif first and first[2] == '-' then
+    tries = first[4]
+  elseif first then
+    -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
+    local left = first[2] == member and 0 or first[2]:match('%d+$') - first[3]
+    if left > 0 then return {math.min(left, 20 + first[3] / 4), 1, 0, 0, '', {}} end
+    tries = own.give_back(stream, group, first[2], first[2] == member and 0 or 1)
+  end
+  local from, has_more = first and (after == '' and '-' or '(' .. after), 1
+  while #entries < 100 and bytes < 1000000 do
+    local found
+    if from then
+      found = redis.call('XAUTOCLAIM', stream, group, member, 0, from, 'COUNT', 1)
+      from = found[1] ~= '0-0' and found[1]
+    else
+      found = redis.call('XREADGROUP', 'GROUP', group, member, 'COUNT', 1, 'STREAMS', stream, '>')
+      found = found and found[1]
+      if not found then has_more = 0 break end
+    end
+    local entry = found[2][1]
+    if entry then
+      entries[#entries + 1], bytes = entry, bytes + #entry[2][1] + #entry[2][2]
+      if first and after == '' then break end
+      if not first and entry[1]:match('%d+') - place >= 0 then has_more = 0 break end
+    end
+  end
+  local is_new = entries[1] and after == '' and (first or about[8] ~= last)
+  tries = first and entries[1] and entries[1][1] == first[1] and tries or 0
+  if not is_new then return {0, has_more, tries, 0, '', entries} end
+  return {0, has_more, tries, microseconds(), own.last_entry(), entries}
+end
+
+-- Add an entry to a partition, and wake who reads it. `at` has the fields `N`, `id` and `wake:N`.
+-- The id follows the clock: if the server loses data, places are used again, and ids are not.
+local function append(topic, partition, at, ...)
+  local stream, place = key_of(topic, partition), (at[1] or 0) + 1
+  local id = string.format('%.0f', math.max(microseconds(), (at[2] or 0) + 1))
+  if not pcall(redis.call, 'XADD', stream, place .. '-' .. id, ...) then
+    -- Somebody else has added an entry. Go on behind it.
+    local other = redis.call('XADD', stream, '*', '', '')
+    redis.call('XDEL', stream, other)
+    place = other:match('%d+') + 1
+    redis.call('XADD', stream, place .. '-' .. id, ...)
+  end
+  redis.call('HSET', key_of(topic), partition, place, 'id', id)
+  for member in string.gmatch(at[3] or '', '%S+') do
+    if not wake(member, partition, place) then tidy(topic) end
+  end
+end
+
+-- Publish a message. `groups` is that field as the sender knows it: if the server has lost these
+-- groups, they begin again. Return the number of the entry that the caller itself gets, or '', or
+-- what is wrong; the message that was dropped, or ''; the group that holds a full partition back,
+-- or ''; and `groups` if it has changed.
+function own.publish(topic, partitions, partition, groups, key, message, sender, capacity, rule)
+  local fields = {partition, 'id', 'wake:' .. partition, 'floor:' .. partition,
+    'partitions', 'groups', 'quiet'}
+  local at, lost, slowest = redis.call('HMGET', key_of(topic), unpack(fields)), '', ''
+  if groups ~= '' and groups ~= at[6] then
+    local known = cjson.decode(groups)
+    if known[2] and known[1] ~= cjson.decode(at[6] or '[]')[1] then
+      own.begin(topic, partitions, unpack(known, 2))
+      at = redis.call('HMGET', key_of(topic), unpack(fields))
+    end
+  end
+  groups = groups ~= at[6] and at[6] or ''
+  if at[5] and message ~= '' then
+    if at[5] ~= partitions then return {'partitions', at[5], '', ''} end
+    local stream = key_of(topic, partition)
+    if (at[1] or 0) - (at[4] or 0) >= tonumber(capacity) then
+      local group = tidy(topic) and own.forget(topic, partition)
+      local length = redis.call('XLEN', stream)
+      redis.call('HSET', key_of(topic), 'floor:' .. partition, (at[1] or 0) - length)
+      if length >= tonumber(capacity) and rule == 'drop_oldest' then
+        local oldest = redis.call('XRANGE', stream, '-', '+', 'COUNT', 1)[1]
+        redis.call('XDEL', stream, oldest[1])
+        lost = oldest[2][2]
+      elseif length >= tonumber(capacity) then
+        if rule ~= 'exceed' then return {'full', '', group, groups} end
+        slowest = group
+      end
+    end
+    append(topic, partition, at, key, message)
+  end
+  if at[7] then return {'', lost, slowest, groups} end
   local of_all = prefix .. 'subscribers:'
   local sets = {of_all, of_all .. topic}
-  return {own.send_all(sets, 'publish', topic, sender, key, message, ''), lost}
+  local mine, count = own.send_all(sets, 'publish', topic, sender, key, message, '')
+  if at[5] and count == 0 then redis.call('HSET', key_of(topic), 'quiet', 1) end
+  return {mine, lost, slowest, groups}
 end
 
 -- Publish a message to a mailbox, unless the same call has done so before the connection was lost.
 -- A sender numbers its messages.
 function own.store(sender, count, ...)
   local last = prefix .. 'stored:' .. sender
-  if tonumber(redis.call('GET', last) or 0) >= tonumber(count) then return {'', ''} end
+  if tonumber(redis.call('GET', last) or 0) >= tonumber(count) then return {'', '', '', ''} end
   local result = own.publish(...)
   if result[1] ~= 'full' then redis.call('SET', last, count, 'EX', 3600) end
   return result
@@ -160,51 +442,11 @@ function own.sweep(actors, cursor)
   return {page[1], deleted}
 end
 
--- Let a consumer group begin with the next message of each partition, unless it has begun.
-function own.begin(topic, partitions, group)
-  local log = prefix .. 'topic:' .. topic
-  redis.call('HSETNX', log, 'partitions', partitions)
-  redis.call('SADD', prefix .. 'topics', topic)
-  local is_known = redis.call('HGET', log, 'partitions') == partitions
-  if is_known and redis.call('HEXISTS', log .. ':groups', group) == 0 then
-    local ends = {}
-    for number = 0, partitions - 1 do
-      ends[number + 1] = tonumber(redis.call('HGET', log, number) or 0)
-    end
-    -- With the time: `when` must notice if the server has lost a group, and it has begun again.
-    local state = {next = ends, begun = redis.call('TIME')}
-    redis.call('HSET', log .. ':groups', group, cjson.encode(state))
-  end
-end
-
--- Return what is needed to decide which member of a consumer group gets which message.
-function own.look(topic, group)
-  local log, gone = prefix .. 'topic:' .. topic, {}
-  local state = redis.call('HGET', log .. ':groups', group)
-  for member in pairs(state and cjson.decode(state).members or {}) do
-    local of = string.match(member, '^[^/]*')
-    if redis.call('EXISTS', prefix .. 'inbox:' .. of) == 0 then gone[#gone + 1] = member end
-  end
-  redis.call('SADD', prefix .. 'idle:' .. topic, process)
-  return {redis.call('TIME'), redis.call('HGETALL', log), state, gone}
-end
-
--- Forget the messages of a partition that all groups have acknowledged.
-function own.forget(topic, partition)
-  local log, least = prefix .. 'topic:' .. topic, false
-  for _, state in ipairs(redis.call('HVALS', log .. ':groups')) do
-    local first = cjson.decode(state).next[partition + 1]
-    least = math.min(least or first, first)
-  end
-  if least then return redis.call('XTRIM', log .. ':' .. partition, 'MINID', least + 1) end
-  redis.call('DEL', log .. ':' .. partition)
-  return redis.call('HDEL', log, 'partitions')
-end
-
 -- Copy an entry of a partition to the dead letters. It must come before the entry is deleted.
 function own.give_up(topic, partition, entry, about)
-  local found = redis.call('XRANGE', prefix .. 'topic:' .. topic .. ':' .. partition, entry, entry)[1]
-  return found and redis.call('XADD', prefix .. 'dead-letters', '*', 'about', about, unpack(found[2]))
+  local found = redis.call('XRANGE', key_of(topic, partition), entry, entry)[1]
+  local letters = prefix .. 'dead-letters'
+  return found and redis.call('XADD', letters, '*', 'about', about, unpack(found[2]))
 end
 
 -- Move a dead letter to its partition, for its group alone. Return 1; 0 if it is gone; false if the
@@ -212,8 +454,9 @@ end
 function own.resend(entry, topic, partition, group, id)
   local found = redis.call('XRANGE', prefix .. 'dead-letters', entry, entry)[1]
   if not found then return 0 end
-  if redis.call('HEXISTS', prefix .. 'topic:' .. topic .. ':groups', group) == 0 then return false end
-  own.append(topic, partition, found[2][3], found[2][4], 'group', group, 'id', id)
+  if not find(state_of(topic).groups, group) then return false end
+  local at = redis.call('HMGET', key_of(topic), partition, 'id', 'wake:' .. partition)
+  append(topic, partition, at, found[2][3], found[2][4], 'group', group, 'id', id)
   return redis.call('XDEL', prefix .. 'dead-letters', entry)
 end
 
@@ -228,6 +471,11 @@ function own.refused(...)
   end
   return refused
 end
+
+-- The results that end a call. A message that was refused is not the latest of its key.
+local function is_not_one(result) return result ~= 1 end
+local function is_refused(result) return result[1] == 'full' or result[1] == 'partitions' end
+local ends = {holds = is_not_one, fits = is_not_one, publish = is_refused}
 
 -- Do the commands of one call, which end before the argument `stop`.
 local function run(at, stop)
@@ -245,6 +493,7 @@ local function run(at, stop)
       result = redis.call(unpack(ARGV, at + 1, last))
     end
     results[#results + 1] = result or false -- nil would end the list
+    if ends[name] and ends[name](result) then break end
     at = last + 1
   end
   return results
