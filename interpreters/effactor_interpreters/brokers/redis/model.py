@@ -370,7 +370,8 @@ class _Keys:
     def do_srem(self, key: bytes, *members: bytes) -> int:
         return self.do_hdel(key, *members)
 
-    do_sismember = do_hexists
+    def do_sismember(self, key: bytes, member: bytes) -> int:
+        return int(member in self._get(key, dict))
 
     def do_smembers(self, key: bytes) -> list[bytes]:
         return list(self._get(key, dict))
