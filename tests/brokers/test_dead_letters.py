@@ -263,7 +263,7 @@ def test_a_malformed_entry_is_a_dead_letter(run: Any, broker: str, kind: str, fi
     async def scenario(shop: Shop) -> None:
         send, _ = await shop.start(kind)
         tool = await operator(shop)
-        await tool.session.call(("append", "jobs", 0, *fields))
+        await tool.session.call(("XADD", f"{tool.session.prefix}topic:jobs:0", "*", *fields))
         await send("after")
         await asyncio.sleep(1)
         (letter,) = await tool.dead_letters()

@@ -166,10 +166,10 @@ class RedisBroker(Broker):
     @override
     async def start(self) -> None:
         """Connect."""
-        await self.session.start()
         if not self._has_started:
-            self._has_started = True
             self.session.send(("groups", "", 1000 * _LONG), read=_warn_of_groups)
+        await self.session.start()
+        self._has_started = True
 
     @override
     async def finish(self) -> None:

@@ -31,6 +31,7 @@ What was rejected:
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -47,6 +48,8 @@ if TYPE_CHECKING:
 
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.brokers.redis.session import Session
+
+_log = logging.getLogger("effactor.redis")
 
 _KEPT: Final = 100_000
 """Bytes of a partition after which a member deletes what is handled, without waiting to attend."""
@@ -201,7 +204,9 @@ class RedisMember:
                 due = await self._turn()
             except (CommandFailed, ValueError) as error:
                 if self.leaves:
-                    raise
+                    text = "a member of %s could not leave %s; its messages wait for its lease: %s"
+                    _log.error(text, self._group, self._topic.name, error)
+                    return
                 due = self._attends_at = self._clock() + self._span / 3
                 if self._wants:  # `take` raises it; the next one tries again
                     self._wants, self._error = False, error

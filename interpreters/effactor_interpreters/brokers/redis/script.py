@@ -234,7 +234,11 @@ function own.attend(topic, partitions, name, member, how, span)
   if state.partitions ~= tonumber(partitions) then return result end
   local index, before = find(group.members, member)
   local ends = (how == 'active' or how == 'stuck') and now + span or 0
-  group.members[index or #group.members + 1] = {name = member, state = how, ends = ends}
+  if index then table.remove(group.members, index) end
+  -- Next to those of its process: a loop that follows another one inherits its share.
+  index = index or find(group.members, process, 'process')
+  index = before and index or index and index + 1 or #group.members + 1
+  table.insert(group.members, index, {name = member, process = process, state = how, ends = ends})
   group.seen, group.has_changed = now, not (before and before.state == how) and 1 or nil
   group.ends = group.ends and now + span + member:match('%d+$')
   if how == 'ends' and not group.members[2] then group.ends = 0 end
