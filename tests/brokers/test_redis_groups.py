@@ -63,8 +63,7 @@ class Reader:
         return batch  # type: ignore[no-any-return]
 
     async def crash(self) -> None:
-        self.member.task.cancel()
-        await self.broker.session.close()
+        await self.broker.finish()  # which does not leave the group
 
 
 async def take(loop: Any, count: int) -> list[Any]:
@@ -118,7 +117,6 @@ def test_a_batch_has_a_limit_in_bytes(brokers: Brokers) -> None:
             sizes.append(len(batch.messages))
             reader.member.acknowledge(batch, sizes[-1])
         await reader.crash()
-        await reader.broker.finish()
         return sizes
 
     assert run(main()) == [4, 1, 1]
@@ -133,6 +131,7 @@ def test_a_crash_counts_as_a_try_of_the_first_message_alone_and_leaves_nothing(
             broker.begin(workers)
             for job in range(3):
                 await system.publish(jobs, job)
+            began = asyncio.get_running_loop().time()
             for _ in range(2):
                 reader = Reader(brokers())
                 batch = await reader.take()
@@ -147,6 +146,7 @@ def test_a_crash_counts_as_a_try_of_the_first_message_alone_and_leaves_nothing(
             stream = f"{brokers.prefix}topic:jobs:0"
             (consumers,) = await broker.session.call(("XINFO", "CONSUMERS", stream, "workers"))
             assert {each[1].decode() for each in consumers} == {"-", reader.member.name}
+            assert asyncio.get_running_loop().time() - began < workers.lease + 5  # not two leases
             return seen, await broker.groups()
 
     seen, groups = run(main())

@@ -225,7 +225,7 @@ def test_a_server_that_is_of_no_use_fails_the_start(
     ("options", "policy"),
     [
         (["--maxmemory-policy", "allkeys-lru", "--rename-command", "CONFIG", ""], "allkeys-lru"),
-        ([*_USER, "~*", "+@all", "-@dangerous"], "unknown"),
+        ([*_USER, "~*", "&*", "+@all", "-@dangerous"], "unknown"),
     ],
 )
 def test_an_eviction_policy_is_a_warning(
@@ -251,7 +251,8 @@ def test_the_user_of_the_guide_may_do_all_that_is_needed(
 ) -> None:
     (rules,) = re.findall(r"redis-cli acl setuser shop ([^`]*)", GUIDE.read_text(encoding="utf-8"))
     rules = re.sub(r"[\\']", "", rules).split()
-    assert rules == ["on", ">secret", "~effactor:*", "+info", *(f"+{each}" for each in COMMANDS)]
+    optional = "&effactor:*", "+info", "+subscribe", "+pubsub|numsub"  # without them, it warns
+    assert rules == ["on", ">secret", "~effactor:*", *optional, *(f"+{each}" for each in COMMANDS)]
     server = start_redis()
     assert server.do("ACL", "SETUSER", "shop", *rules) == b"+OK"
     assert run_live(everything(server.url.replace("//", "//shop:secret@"))) == [1, 1, 1, 1]

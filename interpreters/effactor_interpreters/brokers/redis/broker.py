@@ -26,7 +26,7 @@ from effactor_interpreters.brokers.redis.client import (
     unpack,
     wrong_partitions,
 )
-from effactor_interpreters.brokers.redis.consumer_group import Publication, RedisMember
+from effactor_interpreters.brokers.redis.consumer_group import Publication, RedisMember, Witness
 from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
 
@@ -146,6 +146,7 @@ class RedisBroker(Broker):
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
         self._number = 0
         self._has_started = False
+        self._witness: Witness | None = None  # from the first member on
         self.extension: Extension | None = None
 
     @property
@@ -179,14 +180,17 @@ class RedisBroker(Broker):
         if not self._listeners:
             if self.extension is not None:
                 await self.extension.finish()
-            for member in self._members.values():
-                member.task.cancel()  # its next call would connect again
+            tasks = [each.task for each in (*self._members.values(), self._witness) if each]
+            self._witness = None
+            for task in tasks:
+                task.cancel()  # its next call would connect again
             for topic, _, _, stored in (each for line in self._waiting.values() for each in line):
                 if not stored.done():
                     stored.set_exception(
                         ConnectionError(f"{topic.name} is full, and {self} closed")
                     )
             await self.session.close()
+            await asyncio.gather(*tasks, return_exceptions=True)
 
     # ------------------------------------------------------------ publishing
 
@@ -347,7 +351,8 @@ class RedisBroker(Broker):
     def _renew(self) -> None:
         """Begin again: the server has forgotten this process."""
         self._senders.clear()
-        self._look()
+        for member in self._members.values():
+            member.reconnected()
 
     def _published(
         self, topic: bytes, sender: bytes, key: bytes, message: bytes, _end: bytes
@@ -365,7 +370,9 @@ class RedisBroker(Broker):
         """Join the consumer group of a subscription."""
         self.begin(subscription)  # now, for what this process publishes next
         self._number += 1
-        member = RedisMember(self.session, subscription, self._number, wake)
+        if self._witness is None or self._witness.task.done():  # with its event loop
+            self._witness = Witness(self.session)
+        member = RedisMember(self.session, subscription, self._number, wake, self._witness)
         self._members[member.name.encode()] = member
         member.task.add_done_callback(lambda _: self._members.pop(member.name.encode(), None))
         return member
@@ -378,6 +385,10 @@ class RedisBroker(Broker):
         self.session.send(begin, read=lambda found: self._groups.update({topic.name: found[0]}))
 
     def _look(self) -> None:
+        """Begin anew after a reconnection: the server may be another one."""
+        if self._witness is not None and self._witness.has_tried.is_set():
+            self._witness.task.cancel()
+            self._witness = Witness(self.session)
         for member in self._members.values():
             member.reconnected()
 

@@ -5,8 +5,10 @@ Redis keeps the offsets, the pending entries, and how often each was delivered.
 - **The lease** of a partition is its pending entries: who has the first of them has the partition,
   and the time for which that entry is idle is the age of the lease. Nobody else reads from the
   partition until these entries are acknowledged, given back or too old. This alone keeps the order
-  of a key, and outputs are published only under it. A crash ends no lease, because a server cannot
-  tell a dead process from one whose handler blocks the event loop.
+  of a key, and outputs are published only under it.
+- **Dead or busy?** A process whose handler blocks the event loop is as silent as a dead one. But
+  its kernel keeps its connections open. So a lease ends early only if the inbox of its process has
+  expired, and its `Witness` is gone, too.
 - **Shares** only say who tries. Members attend a few times within the patience, and the server
   divides the partitions among those that have. A message wakes one member of each group, so its
   cost does not depend on their number. A member that is stuck for a lease steps back by itself,
@@ -40,7 +42,12 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.topics._broker import Batch, Output
-from effactor_interpreters.brokers.redis.client import CommandFailed, encode, wrong_partitions
+from effactor_interpreters.brokers.redis.client import (
+    CONNECTING,
+    CommandFailed,
+    encode,
+    wrong_partitions,
+)
 from effactor_interpreters.brokers.redis.dead_letters import read_entry
 
 if TYPE_CHECKING:
@@ -88,6 +95,35 @@ class _Partition:
 
 
 @final
+class Witness:
+    """A connection that only subscribes to a channel, because a script can count subscribers."""
+
+    def __init__(self, session: Session) -> None:
+        self.has_tried: Final = asyncio.Event()
+        self.task: Final = asyncio.create_task(self._stay(session), name=f"for {session.address}")
+
+    async def _stay(self, session: Session) -> None:
+        while True:
+            client = session.connect()
+            try:
+                with suppress(OSError):  # which the session logs
+                    async with asyncio.timeout(CONNECTING):
+                        await client.connect()
+                    await client.send([("SUBSCRIBE", session.inbox.key)])
+                    while True:
+                        if isinstance(reply := await client.receive(), CommandFailed):
+                            text = "a handler that blocks for %g s may be repeated; allow &%s*: %s"
+                            _log.warning(text, session.patience, session.prefix, reply)
+                        self.has_tried.set()
+            finally:
+                self.has_tried.set()
+                await client.close()
+            await asyncio.sleep(session.patience / 2)
+            if not session.presence.is_valid:
+                return  # the next connection of the session brings a new witness
+
+
+@final
 class RedisMember:
     """A member of a consumer group. One task does all that it asks of the server, in turns."""
 
@@ -97,6 +133,7 @@ class RedisMember:
         subscription: Subscription[Any],
         number: int,
         wake: Callable[[], None],
+        witness: Witness,
     ) -> None:
         topic: Any = subscription.topics
         self.name: Final = f"{session.process}/{number}/{round(1000 * subscription.lease)}"
@@ -116,7 +153,9 @@ class RedisMember:
         self._attended = 0  # the time of the server then
         self.leaves: str = ""  # "leaves" or "ends", as soon as it does
         self._changed = asyncio.Event()
-        self.task: Final = asyncio.create_task(self._work(), name=f"consumer group {self._group}")
+        self.task: Final = asyncio.create_task(
+            self._work(witness), name=f"consumer group {self._group}"
+        )
 
     def take(self, *, ahead: bool = False) -> Batch | None:
         """Return the next messages that this member is to handle, or None."""
@@ -197,7 +236,8 @@ class RedisMember:
 
     # ------------------------------------------------------------ the server
 
-    async def _work(self) -> None:
+    async def _work(self, witness: Witness) -> None:
+        await witness.has_tried.wait()
         while True:
             self._changed.clear()
             try:

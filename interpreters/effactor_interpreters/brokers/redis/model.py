@@ -100,7 +100,7 @@ class RedisModel:
                 return number
             if name == b"EVALSHA":
                 return self._run(*arguments)
-            return keys.do(name, *arguments)
+            return [] if name == b"SUBSCRIBE" else keys.do(name, *arguments)
         except CommandFailed as error:
             return error
         finally:
@@ -122,6 +122,8 @@ class RedisModel:
             return to_bytes(value) if isinstance(value, str) else False if value is None else value
 
         def call(name: bytes, *parts: Any) -> Any:
+            if name == b"PUBSUB":
+                return to_lua([parts[1], sum(each.channel == parts[1] for each in self.clients)])
             return to_lua(self._keys.do(name, *map(to_bytes, parts)))
 
         def decode(text: bytes) -> Any:
@@ -161,6 +163,7 @@ class ModelClient:
 
     def __init__(self, server: RedisModel) -> None:
         self.stream: bytes = b""  # where it waits for an entry
+        self.channel: bytes = b""  # to which it has subscribed
         self._server = server
         self._commands: deque[Sequence[Any]] = deque()
         self._changed = asyncio.Event()
@@ -190,6 +193,7 @@ class ModelClient:
                     self._fail()
                 command = self._commands[0]
                 reply = self._server.do(command)
+                self.channel = to_bytes(command[1]) if command[0] == "SUBSCRIBE" else b""
                 if reply is not None or is_late or "BLOCK" not in command:
                     self._commands.popleft()
                     await self._travel()

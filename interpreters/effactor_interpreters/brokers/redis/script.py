@@ -302,6 +302,12 @@ function own.give_back(stream, group, member, has_begun)
   return tries
 end
 
+local function is_dead(other)
+  if is_alive(other) then return false end
+  local is_allowed, found = pcall(redis.call, 'PUBSUB', 'NUMSUB', prefix .. 'inbox:' .. other)
+  return not is_allowed or found[2] == 0
+end
+
 -- Give a member entries up to a place. It has read up to `last`, and has those up to `after`, or
 -- none. Return: milliseconds to wait; whether there may be more; the tries of the first entry; if
 -- the partition has changed hands, the time and the last entry of the inbox; and the entries.
@@ -323,7 +329,9 @@ function own.take(topic, partition, group, member, last, after, place)
   elseif first then
     -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
     local left = first[2] == member and 0 or first[2]:match('%d+$') - first[3]
-    if left > 0 then return {math.min(left, 20 + first[3] / 4), 1, 0, 0, '', {}} end
+    if left > 0 and not is_dead(first[2]:match('^[^/]*')) then
+      return {math.min(left, 20 + first[3] / 4), 1, 0, 0, '', {}}
+    end
     tries = own.give_back(stream, group, first[2], first[2] == member and 0 or 1)
   end
   local from, has_more = first and (after == '' and '-' or '(' .. after), 1

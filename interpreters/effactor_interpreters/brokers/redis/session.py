@@ -78,7 +78,7 @@ class Session:
         self.beats: Final[list[Callable[[], None]]] = []  # called a few times in this time
         self.repeated: Final[dict[str, tuple[Any, ...]]] = {}  # with each sign of life, by key
         self.presence: Final = Presence(patience)
-        self._connect = connect
+        self.connect: Final = connect
         self._queued: deque[_Call] = deque()
         self._sent: list[_Call] = []  # the batch that is under way
         self._number = 0  # of the last call or batch that has one
@@ -213,7 +213,7 @@ class Session:
         """Stay connected, over one pair of connections after the other."""
         clock, pause, hurry = asyncio.get_running_loop().time, _SHORTEST_PAUSE, CONNECTING
         while True:
-            calls, entries, began = self._connect(), self._connect(), clock()
+            calls, entries, began = self.connect(), self.connect(), clock()
             try:
                 # While the lease can be saved, tries are short, and follow each other closely.
                 async with asyncio.timeout(hurry if self.presence.is_valid else CONNECTING):
