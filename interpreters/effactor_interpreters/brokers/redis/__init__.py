@@ -1,8 +1,7 @@
 """Redis, as what connects processes: topics and consumer groups over it.
 
-Belongs here: the connection to a Redis server, and topics at it. Does not belong here: the rules of
-consumer groups (those are in `effactor.topics`), which a server only keeps; actors and mailboxes of
-other processes (those are in `remote`).
+Belongs here: the connection to a Redis server, and topics at it. Does not belong here: actors and
+mailboxes of other processes (those are in `remote`).
 
 Each process has an inbox on the server, a stream that it alone reads. All that others send to it
 comes there, in one order: published messages, messages for its actors, replies. So nothing is

@@ -386,7 +386,7 @@ class RedisBroker(Broker):
 
     def _look(self) -> None:
         """Begin anew after a reconnection: the server may be another one."""
-        if self._witness is not None and self._witness.has_tried.is_set():
+        if self._witness is not None:
             self._witness.task.cancel()
             self._witness = Witness(self.session)
         for member in self._members.values():

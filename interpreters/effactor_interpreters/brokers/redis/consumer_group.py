@@ -237,22 +237,23 @@ class RedisMember:
     # ------------------------------------------------------------ the server
 
     async def _work(self, witness: Witness) -> None:
-        await witness.has_tried.wait()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CONNECTING):
+                await witness.has_tried.wait()
         while True:
             self._changed.clear()
             try:
                 due = await self._turn()
-            except (CommandFailed, ValueError) as error:
-                if self.leaves:
-                    text = "a member of %s could not leave %s; its messages wait for its lease: %s"
-                    _log.error(text, self._group, self._topic.name, error)
-                    return
-                due = self._attends_at = self._clock() + self._span / 3
-                if self._wants:  # `take` raises it; the next one tries again
+            except Exception as error:
+                self._attends_at = self._clock() + self._span / 3
+                due = inf if self.leaves else self._attends_at
+                if self._wants and not self.leaves:  # `take` raises it; the next one tries again
                     self._wants, self._error = False, error
                     self._wake()
-            except OSError:
-                return  # the session has ended
+                elif not isinstance(error, ConnectionError):  # which the start has raised
+                    _log.error(
+                        "the group %s of %s failed: %s", self._group, self._topic.name, error
+                    )
             if due == inf:
                 return
             with suppress(TimeoutError):
@@ -311,7 +312,7 @@ class RedisMember:
         where = self._topic.name, partition.number, self._group, self.name
         try:
             (found,) = await self._session.call(("take", *where, partition.last, after, news))
-        except CommandFailed:
+        except OSError:
             partition.news = maxsize
             raise
         wait, has_more, tries, lease, heard, entries = found

@@ -328,7 +328,7 @@ function own.take(topic, partition, group, member, last, after, place)
     tries = first[4]
   elseif first then
     -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
-    local left = first[2] == member and 0 or first[2]:match('%d+$') - first[3]
+    local left = first[2] == member and 0 or (first[2]:match('%d+$') or 0) - first[3]
     if left > 0 and not is_dead(first[2]:match('^[^/]*')) then
       return {math.min(left, 20 + first[3] / 4), 1, 0, 0, '', {}}
     end
