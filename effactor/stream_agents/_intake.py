@@ -151,7 +151,8 @@ class Attempts:
         seconds = self._tries.failed(self.name, what, error)
         if seconds is not None:
             longest = intake.topic.app.connected().longest_pause
-            await self._tries.member.pause(min(seconds, longest), intake.go_back)
+            if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
+                events[0][0].again(*events[0][1:])
             intake.go_back()
             return
         if not events:

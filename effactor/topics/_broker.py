@@ -71,7 +71,7 @@ class Batch(NamedTuple):
         partition: Number of the partition, from 0.
         first: Number of the first message in its partition, from 0.
         messages: The messages, each with its key or None. They may be `Encoded` or `Resent`.
-        tries: How often the first message was delivered before.
+        tries: How often the first message was tried before.
         lease: Number of the member's lease.
         ids: Numbers for the ids of the messages, if a broker may reuse offsets.
     """
@@ -199,6 +199,13 @@ class Member(Protocol):
         """Return the output that stores a message of a batch as a dead letter of the group.
 
         Pass it to the `acknowledge` that includes the message: then both happen, or neither.
+        """
+        ...
+
+    def count_try(self, batch: Batch, number: int) -> Output:
+        """Return the output that counts another try of the first message that is not acknowledged.
+
+        Whoever gets the message after this member finds the count in `Batch.tries`.
         """
         ...
 

@@ -53,7 +53,7 @@ class _Partition(Generic[M]):
     next: int  # offset of the first message that is not acknowledged
     seen: int  # offset of the first message that no member has had
     taken: int  # offset behind the last message that the holder has
-    tries: int = 0  # how many members have had the message at `next`
+    tries: int = 0  # how often the message at `next` was tried
     until: float = 0.0  # when the holder's lease ends
 
     def is_free(self, now: float) -> bool:
@@ -157,6 +157,10 @@ class ConsumerGroup(Generic[M]):
         if partition.is_busy:
             partition.tries = partition.tries or 1  # this member has the next one
         return partition.is_busy and end < assigned.end
+
+    def count_try(self, number: int) -> None:
+        """Learn that the holder of a partition tries its next message again."""
+        self._partitions[number].tries += 1
 
     def skip_to(self, number: int, offset: int) -> None:
         """Learn that a partition has lost its messages before *offset*."""

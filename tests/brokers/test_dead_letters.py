@@ -198,6 +198,27 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
     run(broker, scenario)
 
 
+@pytest.mark.parametrize(
+    ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
+)
+def test_the_next_process_goes_on_counting_the_tries(run: Any, broker: str, kind: str) -> None:
+    async def scenario(shop: Shop) -> None:
+        shop.fails = lambda job: job == "bad"
+        send, stop = await shop.start(kind, tries=5, pause=spaced(2))
+        await send("first")
+        await send("bad")
+        await asyncio.sleep(5)
+        await stop()
+        assert len(shop.tried) == 1 + 3
+        await shop.start(kind, tries=5, pause=spaced(2))
+        await asyncio.sleep(15)
+        # A loop has had the message a fourth time, in the pause.
+        assert len(shop.tried) == 1 + (4 if kind == "loop" else 5)
+        assert len(await (await operator(shop)).dead_letters()) == 1
+
+    run(broker, scenario)
+
+
 @pytest.mark.parametrize("kind", ["actor", "agent", "mailbox"])
 def test_the_schedule_sees_the_error_and_may_give_up(run: Any, kind: str) -> None:
     async def scenario(shop: Shop) -> None:

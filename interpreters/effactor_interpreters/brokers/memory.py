@@ -384,8 +384,8 @@ class GroupMember:
         group, first = self._group, batch.first
         is_held = group.rules.holds(self, batch.partition, batch.lease)
         for publication, done in outputs:
-            if is_held and type(publication) is StoredLetter:
-                self._broker.letters[publication.entry] = publication
+            if is_held and callable(publication):
+                publication()
             elif is_held:
                 self._broker.accept(*publication)
             done()
@@ -404,7 +404,13 @@ class GroupMember:
         message = message.message if type(message) is Resent else message
         about = batch.topic, batch.partition, self._name, batch.id_of(number), reason
         entry = f"{batch.place_of(number)}/{self._name}"
-        return Output(StoredLetter(*about, key, message, datetime.now(UTC), entry), lambda: None)
+        letter = StoredLetter(*about, key, message, datetime.now(UTC), entry)
+        return Output(partial(self._broker.letters.update, {entry: letter}), lambda: None)
+
+    def count_try(self, batch: Batch, number: int) -> Output:
+        """Return the output that counts another try of a message."""
+        del number
+        return Output(partial(self._group.rules.count_try, batch.partition), lambda: None)
 
     def leave(self, *, ends: bool = False) -> None:
         """Leave the group, which may end with its last member."""

@@ -294,6 +294,7 @@ class LineMember:
         self.line = line
         self.member = member
         self.give_up = member.give_up
+        self.count_try = member.count_try
         self.acknowledgements: list[tuple[Batch, int, Sequence[Output]]] = []  # on their way
         self.timer: asyncio.TimerHandle | None = None  # when they arrive
 

@@ -148,6 +148,7 @@ class WatchedMember:
         self.take = member.take
         self.leave = member.leave
         self.give_up = member.give_up
+        self.count_try = member.count_try
         self.member = member
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:

@@ -4,8 +4,7 @@ Actors, mailboxes, loops over messages and stream agents reach their `Member` th
 
 - A message that is given up is acknowledged only together with the output that stores it as a dead
   letter. If the lease has ended, neither happens, and the message comes again.
-- The broker counts how many members have had a message, so that count survives a crash. A member
-  goes on counting from there; all its own tries are one for the next member.
+- The broker counts each try when it begins, so the count survives a crash.
 - A member keeps its lease during a pause, because the later messages of the key must wait anyway.
   It acknowledges first, so a crash during the pause repeats only the message that has failed.
 - A loop cannot be called again. It ends with its error, and its pause is made when the message
@@ -146,6 +145,10 @@ class Deliveries:
             due = [key for key in self._letters if key[0] == id(batch) and key[1] < handled]
             outputs = *outputs, *(self._letters.pop(key)[1] for key in due)
         return self._member.acknowledge(batch, handled, outputs)
+
+    def again(self, batch: Batch, number: int) -> bool:
+        """Let the broker count the next try of a message, after a pause; as `acknowledge`."""
+        return self.acknowledge(batch, number, [self._member.count_try(batch, number)])
 
     def end(self) -> None:
         """End all pauses, also those to come."""

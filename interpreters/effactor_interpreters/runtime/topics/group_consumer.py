@@ -135,7 +135,7 @@ class GroupConsumer:
                     return self._ends()
                 is_its = getattr(error, "message", None) is found[0]
                 seconds: float | None = _FULL_PAUSE
-                if not (is_its and isinstance(error, MailboxFull | MessageDropped)):
+                if is_try := not (is_its and isinstance(error, MailboxFull | MessageDropped)):
                     tries = tries or member.tries(0 if number else batch.tries)
                     name = batch.id_of(number)
                     seconds = tries.failed(cell.full_path, f"handling {name}", error)
@@ -147,6 +147,8 @@ class GroupConsumer:
                     await asyncio.wait([member.ended], timeout=seconds)
                     seconds = 0
                 if not await member.pause(seconds, partial(member.acknowledge, batch, number)):
+                    return False
+                if is_try and not member.again(batch, number):
                     return False
             else:
                 return True
