@@ -276,7 +276,8 @@ class Intake:
     def _there(self) -> Iterator[Any]:
         if not self._has_more():
             return
-        reading: Any = self._reading
+        reading = self._reading
+        assert reading is not None
         messages, start, end = reading.batch.messages, reading.start, reading.end
         tries = reading.batch.tries
         while self.taken < end and self._reading is reading and not self.is_over:

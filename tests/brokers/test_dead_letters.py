@@ -64,7 +64,7 @@ class Shop:
         """Start a consumer of the topic or mailbox "jobs"; return how to send, and to stop it."""
         shop, broker, source = self, self.connect(), topic("jobs", of)
 
-        class Worker(Actor[of]):  # type: ignore[misc]
+        class Worker(Actor[of]):
             def subscriptions(self) -> Any:
                 return [Subscription(source, "workers", **rules)] if kind == "actor" else []
 

@@ -83,7 +83,8 @@ class MemoryBroker(Broker):
                     self.accept, topic, prepared, key, is_removed, sender, number
                 )
                 timer = loop.call_later(10, log.warn, topic.name, number)
-                room.add_done_callback(lambda _: (timer.cancel(), kept.senders.pop(room, None)))
+                room.add_done_callback(lambda _: timer.cancel())
+                room.add_done_callback(lambda _: kept.senders.pop(room, None))
                 return room
         self.accept(topic, prepared, key, is_removed, sender, number)
         return None

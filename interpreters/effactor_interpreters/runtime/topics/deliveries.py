@@ -74,7 +74,8 @@ class Deliveries:
     def _rest_of_pause(self, batch: Batch) -> float:
         """Return the seconds until a loop may have a batch, and remember when that is."""
         system, name, place = self.system, batch.id_of(0), (self.rules.describe(), batch.partition)
-        until = now = system.loop.time()
+        now: float = system.loop.time()
+        until = now
         if 0 < batch.tries < self.rules.tries and place in system.topics.last_tries:
             last, tries, began = system.topics.last_tries[place]
             schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # no error here

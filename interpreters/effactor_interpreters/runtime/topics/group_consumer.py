@@ -146,7 +146,7 @@ class GroupConsumer:
                     # Its lease has ended, and other members may take the message meanwhile.
                     await asyncio.wait([member.ended], timeout=seconds)
                     seconds = 0
-                if not await member.pause(seconds, partial(member.acknowledge, batch, number)):
+                if not await member.pause(seconds or 0, partial(member.acknowledge, batch, number)):
                     return False
                 if is_try and not member.again(batch, number):
                     return False
