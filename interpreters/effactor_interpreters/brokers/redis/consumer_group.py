@@ -205,6 +205,13 @@ class RedisMember:
         command = "give_up", batch.topic, batch.partition, held and held[1][number], about
         return Output(Publication(self._topic, [command], len), lambda: None)
 
+    def count_try(self, batch: Batch, number: int) -> Output:
+        """Return the output that counts another try of a message, as Redis does a delivery."""
+        held = self._of(batch).batches.get(id(batch))
+        stream = f"{self._session.prefix}topic:{batch.topic}:{batch.partition}"
+        command = "XCLAIM", stream, self._group, self.name, 0, held and held[1][number]
+        return Output(Publication(self._topic, [command], len), lambda: None)
+
     def leave(self, *, ends: bool = False) -> None:
         """Leave the group, which may end with its last member."""
         self.leaves = self.leaves or ("ends" if ends else "leaves")

@@ -485,7 +485,8 @@ class _Keys:
         if not found:
             pending.pop(number, None)
         elif number in pending:
-            count = int(rest[3]) if b"RETRYCOUNT" in rest else pending[number][2]
+            count = pending[number][2] + (b"JUSTID" not in rest)
+            count = int(rest[3]) if b"RETRYCOUNT" in rest else count
             pending[number] = consumer, self.now, count
         return found
 
