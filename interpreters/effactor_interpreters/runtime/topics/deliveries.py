@@ -66,7 +66,7 @@ class Deliveries:
         if not pauses or batch is None or (seconds := self._rest_of_pause(batch)) <= 0:
             return batch
         pause = self.pause(seconds, lambda: self.acknowledge(batch, 0))
-        task = self.system.loop.create_task(pause)
+        task: asyncio.Task[bool] = self.system.loop.create_task(pause)
         task.add_done_callback(lambda _: self._wake())
         self._batch, self._paused = batch, task
         return None
