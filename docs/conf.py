@@ -83,7 +83,7 @@ _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_e
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID", "datetime", "timedelta"),
-    *("TracerProvider", "UnionType", "deque"),
+    *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.
 _private = [
@@ -98,7 +98,7 @@ _aliases = [
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
-    "Streaming",
+    *("Actors", "Contents", "State", "Streaming"),
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [
