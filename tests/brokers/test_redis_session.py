@@ -7,7 +7,7 @@ import re
 import socket
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -21,7 +21,7 @@ import effactor_interpreters
 from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry
 from effactor.errors import ServerFull
 from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel, RedisRegistryStore
-from effactor.stream_agents import App
+from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, topic
 from effactor_interpreters.brokers.redis.script import COMMANDS
 
@@ -518,9 +518,11 @@ def test_a_full_server_refuses_each_way_to_send_and_can_be_drained(
                 shop.tell(far, "jam"),
                 shop.ask(far, "jam"),
                 here.ask(Cart, "ada", "jam"),
+                here.tell(Cart, "ada", "jam"),
             ]
             errors = await asyncio.gather(*sends, return_exceptions=True)
             assert [type(each) for each in errors] == [ServerFull] * len(sends)
+            box.tell_nowait("jam")
             async with ActorSystem("new", broker=RedisBroker(time)) as new:
                 grouped = aiter(new.messages(workers))
                 assert await take(grouped, 3) == [0, 1, 2]
@@ -532,7 +534,34 @@ def test_a_full_server_refuses_each_way_to_send_and_can_be_drained(
             return await box.ask(""), await shop.ask(far, ""), await here.ask(Cart, "ada", "")
 
     assert run(main()) == (1, 1, 2)
-    assert not caplog.records
+    assert ["is out of memory" in each for each in caplog.messages] == [True]  # of `tell_nowait`
+
+
+def test_a_full_server_takes_outputs_and_dead_letters(start_redis: Start) -> None:
+    server = start_redis()
+
+    async def main() -> Any:
+        broker = RedisBroker(VirtualTime(server))
+        app, may_begin = App("app", broker=broker), asyncio.Event()
+        numbers, results = app.topic("numbers", value_type=int), app.topic("jobs", value_type=int)
+
+        @app.agent(numbers, name="divide", sink=[results], tries=1)
+        async def divide(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for number in stream:
+                await may_begin.wait()
+                yield 6 // number
+
+        async with ActorSystem(broker=broker) as system, app:
+            grouped = aiter(system.messages(workers))
+            for number in (1, 0, 2):
+                await numbers.send(value=number)
+            server.do("CONFIG", "SET", "maxmemory", 1)
+            may_begin.set()
+            seen = await take(grouped, 2)
+            (letter,) = await broker.dead_letters()
+            return seen, await broker.drop(letter)
+
+    assert run(main()) == ([6, 3], True)
 
 
 # ---------------------------------------------------------------- batches of calls
