@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.errors import MailboxFull, MessageDropped
 from effactor_interpreters.brokers.redis.broker import PAUSE
-from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
 from effactor_interpreters.runtime.messages.replies import ROOM_OF
@@ -52,11 +51,9 @@ class Outbox:
         self._broker = broker
         self._topic = topic
         self._capacity = mailbox.capacity or maxsize
-        self._name = RemoteActors.of(broker).pending.number()
-        self._count = 0
         self._refusals = 0  # calls in a row that have stored nothing
-        self._call: asyncio.Future[Any] | None = None
-        self._pause: asyncio.TimerHandle | None = None
+        self._under_way = 0  # how many of the messages the session has
+        self._pause: asyncio.Handle | None = None
         self.is_closed: bool = False
 
     def put(self, envelope: MessageEnvelope, key: str) -> asyncio.Future[None]:
@@ -66,15 +63,13 @@ class Outbox:
             Unencodable: If it cannot travel.
         """
         rule = "drop_oldest" if self._mailbox.overflow == "drop_oldest" else "reject"
-        ((_, *publishing),) = self._broker.publishing(
+        (command,) = self._broker.publishing(
             self._topic, envelope.message, key, None, self._capacity, rule
         )
-        self._count += 1
         stored: asyncio.Future[None] = envelope.cell.system.loop.create_future()
-        command = "store", self._name, self._count, *publishing
         self.unsent.append(_Unsent(envelope, command, stored))
         if len(self.unsent) == 1:
-            self._send(1)
+            self._pause = stored.get_loop().call_soon(self._send)  # with those of this turn
         return stored
 
     def close(self) -> None:
@@ -82,18 +77,18 @@ class Outbox:
         self.is_closed = True
         if self._pause is not None:
             self._pause.cancel()
-        if self.unsent:
+        if len(self.unsent) > self._under_way:
             self._send(len(self.unsent))
 
     def _send(self, most: int = _AT_ONCE) -> None:
-        commands = [each.command for each in islice(self.unsent, most)]
-        self._call = self._broker.session.call(*commands, adds=True)
-        self._call.add_done_callback(partial(self._sent, len(commands)))
+        commands = [each.command for each in islice(self.unsent, self._under_way, most)]
+        self._under_way += len(commands)
+        call = self._broker.session.call(*commands, adds=True)
+        call.add_done_callback(partial(self._sent, len(commands)))
 
     def _sent(self, count: int, call: asyncio.Future[Any]) -> None:
         error = call.exception()
-        if call is not self._call:
-            return  # the last call has these messages, too
+        self._under_way -= count
         blocked: list[_Unsent] = []
         for number in range(count):
             each = self.unsent.popleft()
@@ -105,7 +100,7 @@ class Outbox:
         self._refusals = self._refusals + 1 if len(blocked) == count else 0
         if blocked:
             self._pause = asyncio.get_running_loop().call_later(PAUSE, self._send)
-        elif self.unsent:
+        elif self.unsent and not self._under_way:
             self._send()
 
     def _settle(self, unsent: _Unsent, result: list[bytes], *, is_first: bool) -> bool:

@@ -95,8 +95,9 @@ end
 -- entry; and for each partition N: N, the place of its last entry;
 -- `floor:N`, a place before its first one; `wake:N`, the member of each group whose share it is.
 
+local time
 local function microseconds()
-  local time = redis.call('TIME')
+  time = time or redis.call('TIME')
   return time[1] * 1000000 + time[2]
 end
 
@@ -416,16 +417,6 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
   local mine, count = own.send_all(sets, 'publish', topic, sender, key, message, '')
   if at[5] and count == 0 then redis.call('HSET', key_of(topic), 'quiet', 1) end
   return {mine, lost, slowest, groups}
-end
-
--- Publish a message to a mailbox, unless the same call has done so before the connection was lost.
--- A sender numbers its messages.
-function own.store(sender, count, ...)
-  local last = prefix .. 'stored:' .. sender
-  if tonumber(redis.call('GET', last) or 0) >= tonumber(count) then return {'', '', '', ''} end
-  local result = own.publish(...)
-  if result[1] ~= 'full' then redis.call('SET', last, count, 'EX', 3600) end
-  return result
 end
 
 -- Take a virtual actor and return '', or return the other process that has it.

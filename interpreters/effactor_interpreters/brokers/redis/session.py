@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
 
 from effactor.errors import ServerFull
-from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, to_bytes
+from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed
 from effactor_interpreters.brokers.redis.inbox import BEATS, Presence, ProcessInbox
 from effactor_interpreters.brokers.redis.script import COMMANDS, FORMAT, SCRIPT, SHA
 
@@ -125,7 +125,8 @@ class Session:
         tag = b"+%d" % self._number if adds else b"%d" % self._number if once else b""
         parts: list[bytes] = []
         for command in commands:
-            parts += (b"%d" % len(command), *map(to_bytes, command))
+            parts.append(b"%d" % len(command))
+            parts += [part if type(part) is bytes else str(part).encode() for part in command]
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         add = self._queued.appendleft if urgent else self._queued.append
         add(_Call(tag, parts, read, future, volatile))

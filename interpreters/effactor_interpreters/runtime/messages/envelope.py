@@ -158,9 +158,12 @@ class MessageEnvelope:
 
     def come_as(self, stored_id: str, lease: int) -> None:
         """Take the id and the number of the lease with which it came back from a server."""
-        options = self.options or SendOptions()
-        self._id, self.is_from_server = options.id or stored_id, True
-        self.options = replace(options, headers={**options.headers, "lease": lease})
+        options, self.is_from_server = self.options, True
+        if options is None:
+            self.options = SendOptions(headers={"lease": lease})
+        else:
+            self.options = replace(options, headers={**options.headers, "lease": lease})
+        self._id = self.options.id or stored_id
 
     @property
     def correlation_id(self) -> str:
