@@ -23,13 +23,14 @@ from benchmarks.actors import Get
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
 from effactor import Actor, ActorRef, ActorSystem
 from effactor.interpreters import RedisBroker, RedisMailbox
-from effactor.topics import topic
+from effactor.topics import Subscription, topic
 
 TOPIC = "processes"
 
 AT_ONCE = 100
 
 numbers = topic("numbers", Get)
+stored = topic("stored", Get)  # for a group that has no member now
 
 
 class Server(Actor[int]):
@@ -97,6 +98,10 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
         await subscriber
         await bare.delete("bare")
 
+    async def store_bare() -> None:
+        for _ in range(rounds):
+            await send_bare("stored", calls=False)
+
     async def mailbox_bare(*, calls: bool = False) -> None:
         for _ in range(rounds):
             await send_bare(f"box-{burst}", calls=calls)
@@ -108,6 +113,9 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
             await pipeline.execute()
 
     await bare.xgroup_create(f"box-{burst}", "all", mkstream=True)
+    async with ActorSystem("gone", broker=RedisBroker(url)) as system:
+        system.messages(Subscription(stored, group="later"))
+        await system.publish(stored, Get(1))
     async with ActorSystem("bench", broker=RedisBroker(url)) as system:
         heard = system.messages(numbers, capacity=1_000_000)
         counting = Counting()
@@ -116,6 +124,10 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
         async def publish() -> None:
             for _ in range(rounds):
                 await asyncio.gather(*(system.publish(numbers, Get(1)) for _ in range(burst)))
+
+        async def store() -> None:
+            for _ in range(rounds):
+                await asyncio.gather(*(system.publish(stored, Get(1)) for _ in range(burst)))
 
         async def mailbox() -> None:
             for _ in range(rounds):
@@ -134,6 +146,8 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
         if burst > 1:
             calls = partial(publish_bare, calls=True), partial(mailbox_bare, calls=True)
             cases += [
+                Case("store bare", operations, store_bare),
+                Case("store", operations, store),
                 Case("publish calls", operations, calls[0]),
                 Case("mailbox calls", operations, calls[1]),
             ]
@@ -144,14 +158,17 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
     if burst > 1:
         against = {
             "calls": (f"{burst} at once", 1.5),
-            # One caller that has all messages sends them together: no such call exists here.
-            "bare": (f"{burst} at once, against a pipeline", None),
+            "bare": (f"{burst} at once, against a pipeline", None),  # with receiving them
         }
-    return [
+    made = [
         overhead(TOPIC, f"{what}, {how}", measured, name, f"{name} {other}", target)
         for name, what in (("publish", "publish a message"), ("mailbox", "a message in a mailbox"))
         for other, (how, target) in against.items()
     ]
+    if burst > 1:
+        what = f"send a message, {burst} at once, against a pipeline"
+        made.append(overhead(TOPIC, what, measured, "store", "store bare", 1.5))
+    return made
 
 
 async def between_processes(effort: Effort, url: str) -> list[Row]:

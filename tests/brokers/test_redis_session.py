@@ -439,7 +439,7 @@ def test_a_message_that_takes_longer_than_a_sign_of_life_gets_its_time() -> None
             send = client.send
 
             async def slowly(commands: Any) -> None:
-                await asyncio.sleep(20 if b"publish" in commands[0] else 0)
+                await asyncio.sleep(20 if "publish" in commands[0] else 0)
                 await send(commands)
 
             client.send = slowly

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
 
 from effactor.errors import ServerFull
-from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed
+from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, encode
 from effactor_interpreters.brokers.redis.inbox import BEATS, Presence, ProcessInbox
 from effactor_interpreters.brokers.redis.script import COMMANDS, FORMAT, SCRIPT, SHA
 
@@ -49,7 +49,8 @@ class _Call(NamedTuple):
     """A call of the script, and the arguments of `Session.call` that outlast its sending."""
 
     tag: bytes  # its number if it takes effect once, after "+" if it adds a message; or empty
-    parts: list[bytes]
+    parts: list[Any]  # bytes, texts and numbers
+    size: int  # about so many bytes
     read: Callable[[Any], Any]
     future: asyncio.Future[Any]
     is_volatile: bool
@@ -120,16 +121,15 @@ class Session:
         Raises:
             UnicodeEncodeError: If a text is none that can be sent.
         """
-        _ = self._begin()
+        size = len(encode(commands))  # which refuses now what would fail the whole batch later
+        future: asyncio.Future[Any] = self._begin().get_loop().create_future()
         self._number += 1
         tag = b"+%d" % self._number if adds else b"%d" % self._number if once else b""
-        parts: list[bytes] = []
+        parts: list[Any] = []
         for command in commands:
-            parts.append(b"%d" % len(command))
-            parts += [part if type(part) is bytes else str(part).encode() for part in command]
-        future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
+            parts += (len(command), *command)
         add = self._queued.appendleft if urgent else self._queued.append
-        add(_Call(tag, parts, read, future, volatile))
+        add(_Call(tag, parts, size, read, future, volatile))
         self._more.set()
         return future
 
@@ -199,7 +199,7 @@ class Session:
         self.presence.end()
         for task in tasks:
             task.cancel()
-        for _, _, _, future, _ in (*self._sent, *self._queued):
+        for future in (call.future for call in (*self._sent, *self._queued)):
             if not future.done():
                 future.set_exception(error)
                 _retrieved(future)
@@ -371,7 +371,7 @@ class Session:
                 size = 0
                 while self._queued and len(self._sent) < _AT_ONCE and size < _AT_ONCE_BYTES:
                     self._sent.append(self._queued.popleft())
-                    size += sum(map(len, self._sent[-1].parts))
+                    size += self._sent[-1].size
             self._number += 1
             number = self._number if has_failed or any(call.tag for call in self._sent) else ""
             command = ["EVALSHA", SHA, 0, self.prefix, self.process, number]
