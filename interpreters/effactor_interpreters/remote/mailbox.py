@@ -72,7 +72,7 @@ class MailboxConsumer(GroupConsumer):
         try:
             about = decode(str(batch.messages[number][1]), type=dict[str, Any])
             ask, sent = about.pop("ask", ""), about.pop("sent", None)
-            options = SendOptions(**about)
+            options = SendOptions(**about) if about else None
         except (TypeError, ValueError) as error:
             raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
         request = self._take_ask(ask)

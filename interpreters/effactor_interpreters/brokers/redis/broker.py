@@ -425,7 +425,7 @@ class RedisBroker(Broker):
     async def resend(self, letter: StoredLetter) -> bool:
         """Move a dead letter to the end of its partition, for the group that gave it up alone."""
         where = letter.topic, letter.partition, letter.group, letter.id
-        (moved,) = await self.session.call(("resend", letter.entry, *where))
+        (moved,) = await self.session.call(("resend", letter.entry, *where), once=True)
         if moved is None:
             raise no_group(letter)
         return bool(moved)
@@ -434,7 +434,7 @@ class RedisBroker(Broker):
     async def drop(self, letter: StoredLetter) -> bool:
         """Delete a dead letter."""
         key = f"{self.session.prefix}dead-letters"
-        return any(await self.session.call(("XDEL", key, letter.entry)))
+        return any(await self.session.call(("XDEL", key, letter.entry), once=True))
 
     # ------------------------------------------------------------ compact topics
 

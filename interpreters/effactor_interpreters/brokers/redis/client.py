@@ -151,6 +151,8 @@ class RedisClient:
 
     async def close(self) -> None:
         """Close the connection."""
+        if writer := getattr(self._connection, "_writer", None):
+            writer.transport.abort()  # else it waits for the server, which may be silent
         if self._connection is not None:
             await self._connection.disconnect(nowait=True)
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import json
-import marshal
 from collections import deque
 from hashlib import sha1
 from importlib import import_module
+from marshal import dumps, loads
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
@@ -132,15 +132,10 @@ class RedisModel:
         def encode(value: Any) -> bytes:
             return json.dumps(_from_lua(value, json=True)).encode()
 
-        def pack(value: Any) -> bytes:
-            return marshal.dumps(_from_lua(value))
-
-        def unpack(packed: bytes) -> Any:
-            return to_lua(marshal.loads(packed))  # noqa: S302 - what `pack` has written
-
         redis = table({b"call": call, b"acl_check_cmd": lambda *_: True})
         cjson = table({b"decode": decode, b"encode": encode})
-        cmsgpack = table({b"pack": pack, b"unpack": unpack})
+        cmsgpack = table({b"pack": lambda value: dumps(_from_lua(value))})
+        cmsgpack[b"unpack"] = lambda packed: to_lua(loads(packed))  # noqa: S302 - what it has packed
         return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
 
 

@@ -463,14 +463,13 @@ function own.resend(entry, topic, partition, group, id)
   return redis.call('XDEL', prefix .. 'dead-letters', entry)
 end
 
--- Return those of some commands that the user may not do.
+-- Return those of some commands that the user may not do, or that the server does not have.
 function own.refused(...)
-  local refused = {}
+  local refused, keys = {}, {prefix, prefix, prefix, prefix}
   for _, name in ipairs({...}) do
-    local first, second = string.match(name, '([^|]*)|?(.*)')
-    local parts = {first, second ~= '' and second or prefix, prefix, prefix, prefix, prefix}
-    local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(parts))
-    if not (is_known and is_allowed) then refused[#refused + 1] = '+' .. name end
+    local first, sub = string.match(name, '([^|]*)|?(.*)')
+    local _, may = pcall(redis.acl_check_cmd, first, sub ~= '' and sub or prefix, unpack(keys))
+    if not may or tostring(may):find('Invalid command') then refused[#refused + 1] = '+' .. name end
   end
   return refused
 end

@@ -41,6 +41,8 @@ _AT_ONCE: Final = 500
 _AT_ONCE_BYTES: Final = 1_000_000
 """After how many bytes no more calls are sent with them: an urgent one waits for these alone."""
 
+_REFUSED: Final = b"can't run this command|no permissions to run"  # in Redis 7.0, and later
+
 _SHORTEST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 2.0
 
@@ -385,8 +387,9 @@ class Session:
                 calls, self._sent = self._sent, []
                 for call, result in zip(calls, results, strict=True):
                     self._end_call(call, result)
-                if refused := next(filter(_is_refusal, results), None):
-                    raise CommandFailed(refused.decode())  # the next connection says what to do
+                for result in results:
+                    if isinstance(result, bytes) and re.search(_REFUSED, result):
+                        raise CommandFailed(result.decode())  # the next connection says what to do
                 await asyncio.sleep(0)  # the next calls of those who have waited go together, too
             elif number:
                 raise results
@@ -434,11 +437,6 @@ class Session:
             await asyncio.sleep(0)
             if self._queued:
                 await asyncio.sleep(0)
-
-
-def _is_refusal(result: Any) -> bool:
-    """Tell whether the user may not do a command, in the words of Redis 7.0 or of later ones."""
-    return isinstance(result, bytes) and (b"can't run this" in result or b"to run the" in result)
 
 
 def _retrieved(future: asyncio.Future[Any]) -> None:
