@@ -7,8 +7,8 @@ import json
 from collections import deque
 from hashlib import sha1
 from importlib import import_module
-from marshal import dumps, loads
 from itertools import islice
+from marshal import dumps, loads
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor_interpreters.brokers.redis.client import CommandFailed, to_bytes
