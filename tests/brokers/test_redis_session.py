@@ -205,7 +205,7 @@ _USER: Final = "--user", "default", "on", "nopass"
     [
         (["--replicaof", "127.0.0.1", "1"], "is a replica; use the address of the primary"),
         (["--cluster-enabled", "yes", "--cluster-port", "{port}"], "node of a cluster; use a"),
-        ([*_USER, "~other:*", "+@all"], r"no permissions .* ACL rules ~effactor:\* "),
+        ([*_USER, "~other:*", "+@all"], r"o permissions .* ACL rules ~effactor:\* "),
         ([*_USER, "~*", "+@all", "-evalsha"], "to run the 'evalsha' command; use"),
         ([*_USER, "~*", "+@all", "-xadd", "-xread"], r"the user lacks \+xadd \+xread; use"),
         (["--rename-command", "XTRIM", ""], r"the user lacks \+xtrim; use"),

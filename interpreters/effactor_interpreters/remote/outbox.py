@@ -89,12 +89,14 @@ class Outbox:
     def _sent(self, count: int, call: asyncio.Future[Any]) -> None:
         error = call.exception()
         self._under_way -= count
+        # A call ends at the first message that is refused, and so are all after it.
+        results = [] if error else call.result() + call.result()[-1:] * count
         blocked: list[_Unsent] = []
         for number in range(count):
             each = self.unsent.popleft()
             if error is not None:
                 each.stored.set_exception(error)
-            elif not self._settle(each, call.result()[number], is_first=not number):
+            elif not self._settle(each, results[number], is_first=not number):
                 blocked.append(each)
         self.unsent.extendleft(reversed(blocked))
         self._refusals = self._refusals + 1 if len(blocked) == count else 0
