@@ -90,7 +90,7 @@ class Outbox:
         error = call.exception()
         self._under_way -= count
         # A call ends at the first message that is refused, and so are all after it.
-        results = [] if error else call.result() + call.result()[-1:] * count
+        results: list[Any] = [] if error else call.result() + call.result()[-1:] * count
         blocked: list[_Unsent] = []
         for number in range(count):
             each = self.unsent.popleft()

@@ -112,6 +112,8 @@ class Witness:
                     await client.send([("SUBSCRIBE", session.inbox.key)])
                     while True:
                         if isinstance(reply := await client.receive(), CommandFailed):
+                            if "maxmemory" in str(reply):
+                                break  # Redis 8 refuses it while it is full: try again later
                             text = "a handler that blocks for %g s may be repeated; allow &%s*: %s"
                             _log.warning(text, session.patience, session.prefix, reply)
                         self.has_tried.set()

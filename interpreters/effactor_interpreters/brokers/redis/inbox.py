@@ -82,7 +82,7 @@ class ProcessInbox:
 
     def __init__(self, key: str) -> None:
         self.key: Final = key
-        self.receivers: Final[dict[str, Callable[..., None]]] = {"begin": lambda _: None}
+        self.receivers: Final[dict[str, Callable[..., None]]] = {"begin": _ignore}
         self.last: str = "0-0"
         self._waiting: deque[tuple[str, asyncio.Future[None]]] = deque()  # for entries
 
@@ -126,6 +126,10 @@ class ProcessInbox:
         _, future = self._waiting.popleft()
         if not future.done() and not future.get_loop().is_closed():
             future.set_result(None)
+
+
+def _ignore(_: bytes) -> None:
+    """Take an entry that only shows that the inbox works."""
 
 
 def _order(number: str) -> tuple[int, ...]:

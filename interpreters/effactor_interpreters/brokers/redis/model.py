@@ -132,11 +132,20 @@ class RedisModel:
         def encode(value: Any) -> bytes:
             return json.dumps(_from_lua(value, json=True)).encode()
 
-        redis = table({b"call": call, b"acl_check_cmd": lambda *_: True})
+        def pack(value: Any) -> bytes:
+            return dumps(_from_lua(value))
+
+        def unpack(packed: bytes) -> Any:
+            return to_lua(loads(packed))  # noqa: S302 - what `pack` has written
+
+        redis = table({b"call": call, b"acl_check_cmd": _is_allowed})
         cjson = table({b"decode": decode, b"encode": encode})
-        cmsgpack = table({b"pack": lambda value: dumps(_from_lua(value))})
-        cmsgpack[b"unpack"] = lambda packed: to_lua(loads(packed))  # noqa: S302 - what it has packed
+        cmsgpack = table({b"pack": pack, b"unpack": unpack})
         return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
+
+
+def _is_allowed(*_: bytes) -> bool:
+    return True
 
 
 def _from_lua(value: Any, *, json: bool = False) -> Any:

@@ -376,7 +376,7 @@ class Session:
                     size += self._sent[-1].size
             self._number += 1
             number = self._number if has_failed or any(call.tag for call in self._sent) else ""
-            command = ["EVALSHA", SHA, 0, self.prefix, self.process, number]
+            command: list[Any] = ["EVALSHA", SHA, 0, self.prefix, self.process, number]
             for call in self._sent:
                 command += (call.tag, len(call.parts), *call.parts)
             await client.send([tuple(command)])
