@@ -305,7 +305,7 @@ class RedisMember:
             raise wrong_partitions(topic, int(count))
         self._listed_until = sent + self._span
         if set(share) != {each.number for each in self._share}:
-            self._share = deque(self._partitions[number] for number in share)
+            self._share = deque(each for each in self._partitions if each.number in share)
 
     def _forget(self, partition: _Partition, least: int) -> list[tuple[Any, ...]]:
         """Return the command that deletes handled entries, if there may be so many bytes."""

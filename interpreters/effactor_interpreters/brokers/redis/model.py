@@ -437,9 +437,8 @@ class _Keys:
         key, after = arguments[-2:]
         milliseconds, number = _number(after)
         last: _Number = (_LAST, _LAST)
-        found = list(
-            islice(self._get(key, _Stream).between((milliseconds, number + 1), last), count)
-        )
+        stream: _Stream = self._get(key, _Stream)
+        found = list(islice(stream.between((milliseconds, number + 1), last), count))
         return [[key, found]] if found else None
 
     # ------------------------------------------------------------ consumer groups
