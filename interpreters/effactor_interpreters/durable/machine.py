@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from functools import partial
 from hashlib import blake2b
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import UUID
 
 from typing_extensions import override
@@ -223,9 +223,9 @@ class Machine(Contents):
             if self.log is not None:
                 self.log(operation)
             request.answer()
-        elif kind is Open and isinstance(items := operation.source.origin, Reversible):
+        elif kind is Open and issubclass(class_of(operation.source.origin), Reversible):
             # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
-            request.answer(Known(cast("Reversible[Any]", items)))
+            request.answer(Known(operation.source.origin))
         elif kind is Wait and type(getattr(operation.function, "__self__", None)) is Known:
             request.answer(operation.function())
         else:
