@@ -332,7 +332,7 @@ def test_with_a_sentinel_it_finds_the_new_primary(start_redis: Start, tmp_path: 
     )
 
     async def main() -> Any:
-        sentinel: Any = Sentinel([("127.0.0.1", port)], socket_timeout=0.5)  # type: ignore[no-untyped-call]
+        sentinel: Any = Sentinel([("127.0.0.1", port)], socket_timeout=0.5)
         broker = RedisBroker(sentinel.master_for("main"), patience=60)
         async with ActorSystem("shop", broker=broker) as shop:
             await shop.spawn(Cart, "cart")
