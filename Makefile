@@ -84,7 +84,7 @@ test-all: $(EVERYTHING) redis-server chromium
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
 chaos: $(call groups,test) redis-server
-	EFFACTOR_SCHEDULES=10 pytest tests/remote/test_chaos.py $(PYTEST_ARGS)
+	EFFACTOR_SCHEDULES=12 pytest tests/remote/test_chaos.py $(PYTEST_ARGS)
 
 # In one process, which writes the file.
 durations: $(call groups,test)

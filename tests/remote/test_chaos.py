@@ -1,6 +1,6 @@
 """Three real processes and a real server under every kind of fault keep the guide's promises.
 
-A round has each fault once, in a random order, and takes about a minute. `make chaos` runs ten;
+A round has each fault once, in a random order, and takes under a minute. `make chaos` runs 12;
 in every second one, a fault can come while the processes recover from the last one.
 tests/support/chaos_history.py says how it is judged. A failure names the folder with the log.
 """
@@ -109,14 +109,19 @@ class Cluster:
             self.workers[slot] = self._processes.start(live, self.proxies[slot].url, slot)
         self.wait_for("a start", lambda: set(self.workers.values()) - self.history.slots.keys())
 
-    def end(self, slot: int, how: signal.Signals) -> int | None:
-        os.kill(self.workers[slot], how)
+    def end(self, slot: int, how: signal.Signals | None = None) -> int | None:
+        if how is not None:
+            os.kill(self.workers[slot], how)
         return self._processes.exit_code(self.workers[slot])
+
+    def hold(self, slot: int) -> Path:
+        """Return the file that keeps the handlers of a worker at work."""
+        return self.folder / f"hold-{self.workers[slot]}"
 
     def busy_slot(self) -> int:
         """Return the slot that has the mailbox, with its handlers kept at work if there is any."""
         slot, since = self.history.slots[self.history.mailbox_holder], monotonic()
-        os.kill(self.workers[slot], signal.SIGUSR1)
+        self.hold(slot).touch()
 
         def is_busy() -> bool:
             ways = {way.split()[0] for time, _, way in self.history.waits if time > since}
@@ -188,20 +193,42 @@ def kill_a_worker(cluster: Cluster) -> None:
     cluster.history.faults.append(Fault(CRASH, began, monotonic(), frozenset({slot})))
 
 
+def kill_all_workers(cluster: Cluster) -> None:
+    with cluster.fault(CRASH):
+        cluster.busy_slot()
+        for slot in range(SLOTS):
+            cluster.end(slot, signal.SIGKILL)
+        cluster.start(*range(SLOTS))
+
+
 def restart_the_workers_in_order(cluster: Cluster) -> None:
     for slot in range(SLOTS):
         with cluster.fault(SHUTDOWN, slot):
             assert cluster.end(slot, signal.SIGTERM) == 0, cluster.story()
-            others = [pid for each, pid in cluster.workers.items() if each != slot]
+            holds = [cluster.hold(other) for other in EVERYBODY - {slot}]
             with cluster.fault(SHORT):  # the new one gets a partition whose handler is at work
-                for pid in others:
-                    os.kill(pid, signal.SIGUSR1)
+                for hold in holds:
+                    hold.touch()
                 sleep(0.15 * PATIENCE)
                 cluster.start(slot)
                 sleep(0.1 * PATIENCE)
-                for pid in others:
-                    os.kill(pid, signal.SIGCONT)
+                for hold in holds:
+                    hold.unlink()
         cluster.prove()
+
+
+def shut_down_a_worker_in_a_short_outage(cluster: Cluster) -> None:
+    with cluster.fault(SHUTDOWN, slot := any_slot()):
+        with cluster.fault(SHORT, slot):
+            proxy = cluster.proxies[slot]
+            proxy.refuses = True
+            proxy.cut()
+            sleep(0.1 * PATIENCE)  # messages wait on both sides
+            os.kill(cluster.workers[slot], signal.SIGTERM)
+            sleep(0.2 * PATIENCE)
+            proxy.refuses = False
+        assert cluster.end(slot) == 0, cluster.story()
+        cluster.start(slot)
 
 
 def pause_a_worker_briefly(cluster: Cluster) -> None:
@@ -215,6 +242,7 @@ def pause_a_worker_for_long(cluster: Cluster) -> None:
     began, slot = monotonic(), cluster.busy_slot()
     os.kill(cluster.workers[slot], signal.SIGSTOP)
     for_long()
+    cluster.hold(slot).unlink()
     os.kill(cluster.workers[slot], signal.SIGCONT)
     cluster.history.faults.append(Fault(LONG, began, monotonic(), frozenset({slot})))
 
@@ -251,11 +279,19 @@ def cut_off_a_worker_for_long(cluster: Cluster) -> None:
 # ------------------------------------------------------------ faults of the server
 
 
-def pause_the_server(cluster: Cluster) -> None:
-    with cluster.fault(SHORT):
+def pause_the_server(cluster: Cluster, row: str, wait: Callable[[], None]) -> None:
+    with cluster.fault(row):
         cluster.server.process.send_signal(signal.SIGSTOP)
-        briefly()
+        wait()
         cluster.server.process.send_signal(signal.SIGCONT)
+
+
+def pause_the_server_briefly(cluster: Cluster) -> None:
+    pause_the_server(cluster, SHORT, briefly)
+
+
+def pause_the_server_for_long(cluster: Cluster) -> None:
+    pause_the_server(cluster, LONG, for_long)
 
 
 def restart_the_server(cluster: Cluster, row: str, wait: Callable[[], None]) -> None:
@@ -324,11 +360,14 @@ def fail_over_to_a_replica_that_is_behind(cluster: Cluster) -> None:
 
 
 def fill_the_server(cluster: Cluster) -> None:
-    """It is full for longer than any lease, and can be drained meanwhile."""
+    """It is full for longer than any lease, and can be drained meanwhile, also by a new process."""
     began = monotonic()
     cluster.prove()
     with cluster.fault(FULL):
         cluster.server.do("CONFIG", "SET", "maxmemory", 1)
+        with cluster.fault(SHUTDOWN, slot := any_slot()):
+            assert cluster.end(slot, signal.SIGTERM) == 0, cluster.story()
+            cluster.start(slot)
         sleep(LEASE)
         stored = [t for t in cluster.history.traces.values() if t.way in {"group", "mailbox tell"}]
         accepted = [trace for trace in stored if began < trace.sent < trace.accepted < inf]
@@ -338,13 +377,16 @@ def fill_the_server(cluster: Cluster) -> None:
 
 FAULTS: Final = [
     kill_a_worker,
+    kill_all_workers,
     restart_the_workers_in_order,
+    shut_down_a_worker_in_a_short_outage,
     pause_a_worker_briefly,
     pause_a_worker_for_long,
     cut_the_connections,
     silence_the_connections,
     cut_off_a_worker_for_long,
-    pause_the_server,
+    pause_the_server_briefly,
+    pause_the_server_for_long,
     restart_the_server_at_once,
     restart_the_server_late,
     restart_the_server_without_data,

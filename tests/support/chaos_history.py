@@ -114,7 +114,7 @@ class History:
         self.slots: dict[int, int] = {}  # of the processes that have started
         self.traces: dict[str, Trace] = {}
         self.streams: dict[tuple[int, str, str], list[Trace]] = defaultdict(list)
-        self.waits: list[tuple[float, int, str]] = []  # handlers after SIGUSR1, with their way
+        self.waits: list[tuple[float, int, str]] = []  # handlers that are held, with their way
         self.mailbox_holder = 0
         self._delays: list[tuple[float, float, int]] = []
         self._instances: dict[str, list[tuple[float, str]]] = defaultdict(list)

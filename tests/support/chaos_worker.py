@@ -1,7 +1,7 @@
 """A process of the chaos test: it sends and receives in every way, and writes down what happens.
 
-As a script, this module forks one for each request of `Owners`. SIGUSR1 makes the handlers of
-stored messages wait until SIGCONT, so that a fault finds them at work.
+As a script, this module forks one for each request of `Owners`. While there is a file `hold-PID`,
+the handlers of stored messages wait, so that a fault finds them at work.
 """
 
 from __future__ import annotations
@@ -80,7 +80,6 @@ STREAMS: Final = [
 
 _LOG: Final = "%(asctime)s %(process)d %(name)s %(message)s"
 _delays: Final = deque([0.0], maxlen=15)
-_may_handle: Final = asyncio.Event()
 
 
 def note(what: str, name: str = "", detail: object = None) -> None:
@@ -88,6 +87,10 @@ def note(what: str, name: str = "", detail: object = None) -> None:
     line = json.dumps([monotonic(), os.getpid(), what, name, detail])
     with Path("history").open("ab", buffering=0) as file:
         file.write(f"\t{line}\n".encode())
+
+
+def _is_held() -> bool:
+    return Path(f"hold-{os.getpid()}").exists()
 
 
 class Reader(Actor[Letter]):
@@ -99,9 +102,10 @@ class Reader(Actor[Letter]):
 
     @handler
     async def read(self, letter: Letter) -> str:
-        if letter.way.startswith(("group", "mailbox")) and not _may_handle.is_set():
+        if letter.way.startswith(("group", "mailbox")) and _is_held():
             note("waits", letter.name)
-            await _may_handle.wait()
+            while _is_held():  # noqa: ASYNC110
+                await asyncio.sleep(TICK)
         await asyncio.sleep(0.002)
         note("handled", letter.name, self.context.message.id)
         return letter.name
@@ -177,9 +181,6 @@ async def live(url: str, slot: int) -> None:
     logging.basicConfig(filename="log", format=_LOG, force=True)
     loop, ends, following = asyncio.get_running_loop(), asyncio.Event(), (slot + 1) % SLOTS
     loop.add_signal_handler(signal.SIGTERM, ends.set)
-    loop.add_signal_handler(signal.SIGUSR1, _may_handle.clear)
-    loop.add_signal_handler(signal.SIGCONT, _may_handle.set)
-    _may_handle.set()
     delays = asyncio.create_task(_note_delays())
     broker = RedisBroker(url, patience=PATIENCE)
     async with (
