@@ -220,7 +220,72 @@ def test_an_entry_of_somebody_else_is_a_dead_letter_and_stops_nothing(
     assert run(main()) == ([1, 2, 3], 1)
 
 
+def test_a_malformed_dead_letter_hides_no_others_and_can_be_dropped(brokers: Brokers) -> None:
+    async def main() -> Any:
+        async with ActorSystem(broker=(broker := brokers())):
+            await broker.session.call(("XADD", f"{brokers.prefix}dead-letters", "*", "a", "b"))
+            (letter,) = await broker.dead_letters()
+            return letter.reason, await broker.drop(letter), await broker.dead_letters()
+
+    assert run(main()) == ("its entry is malformed", True, [])
+
+
+def test_a_malformed_number_of_an_ask_does_not_stop_a_mailbox(brokers: Brokers) -> None:
+    class Echo(Actor[int]):
+        def on_receive(self, message: int) -> int:
+            return message
+
+    async def main() -> Any:
+        async with ActorSystem(broker=(broker := brokers())) as system:
+            echo = await system.spawn(Echo, mailbox=RedisMailbox(broker, "echo"))
+            entry = "*", r'"{\"ask\":5}"', "int\n1"
+            await broker.session.call(("XADD", f"{brokers.prefix}topic:echo:0", *entry))
+            return await echo.ask(2)
+
+    assert run(main()) == 2
+
+
 # ---------------------------------------------------------------- what is stored
+
+
+@pytest.mark.parametrize("starts_first", [False, True])
+def test_the_first_send_of_a_process_is_stored_after_the_server_has_lost_its_keys(
+    start_redis: Callable[..., RedisServer], starts_first: bool
+) -> None:
+    async def main(brokers: Brokers) -> Any:
+        async with AsyncExitStack() as stack:
+            system = ActorSystem(broker=brokers())
+            if starts_first:
+                await stack.enter_async_context(system)
+            async with ActorSystem(broker=brokers()) as other:
+                await other.messages(workers).aclose()
+            if not starts_first:
+                await stack.enter_async_context(system)
+            await asyncio.sleep(1)
+            brokers.server.do("FLUSHALL")
+            await system.publish(jobs, 1)
+            return await take(aiter(system.messages(workers)), 1)
+
+    assert run(main(Brokers(start_redis()))) == [1]
+
+
+def test_a_group_without_members_gets_what_is_sent_after_its_stream_was_lost(
+    brokers: Brokers,
+) -> None:
+    async def main() -> Any:
+        async with ActorSystem(broker=brokers()) as system:
+            absent = Subscription(jobs, group="absent")
+            await system.messages(absent).aclose()
+            async with system.messages(workers) as received:
+                await asyncio.sleep(1)
+                brokers.server.do("DEL", f"{brokers.prefix}topic:jobs:0")
+                for job in (1, 2):
+                    await system.publish(jobs, job)
+                await take(aiter(received), 2)
+            await asyncio.sleep(5)
+            return await take(aiter(system.messages(absent)), 2)
+
+    assert run(main()) == [1, 2]
 
 
 def test_a_send_is_stored_after_the_server_has_lost_its_keys(

@@ -71,7 +71,7 @@ class MailboxConsumer(GroupConsumer):
         cell, system = self._cell, self._cell.system
         try:
             about = decode(str(batch.messages[number][1]), type=dict[str, Any])
-            ask, sent = about.pop("ask", ""), about.pop("sent", None)
+            ask, sent = str(about.pop("ask", "")), about.pop("sent", None)
             options = SendOptions(**about) if about else None
         except (TypeError, ValueError) as error:
             raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None

@@ -73,7 +73,7 @@ class _Sending(NamedTuple):
 def _read_groups(results: list[Any]) -> list[Group]:
     return sorted(
         Group(topic.decode(), name.decode(), members, tuple(behind), idle / 1000)
-        for topic, name, members, idle, behind in results[0]
+        for topic, name, members, idle, behind, _ in results[0]
     )
 
 
@@ -136,6 +136,7 @@ class RedisBroker(Broker):
         self._session = self._new_session()
         self.session.inbox.receivers["publish"] = self._published
         self.session.inbox.receivers["wake"] = self._woken
+        self.session.inbox.receivers["groups"] = self._learn
         self.session.renewals.append(self._renew)
         self.session.reconnections.append(self._look)
         self._wanted: Counter[str] = Counter()  # the topics of subscribers; "" stands for all
@@ -168,9 +169,21 @@ class RedisBroker(Broker):
     async def start(self) -> None:
         """Connect."""
         if not self._has_started:
-            self.session.send(("groups", "", 1000 * _LONG), read=_warn_of_groups)
+            self.session.enter("processes")  # who hear of each group that begins or ends
+            self.session.send(("groups", "", 1000 * _LONG), read=self._found_groups)
         await self.session.start()
         self._has_started = True
+
+    def _found_groups(self, results: list[Any]) -> None:
+        for topic, *_, groups in results[0]:
+            self._learn(topic, groups)
+        _warn_of_groups(results)
+
+    def _learn(self, topic: bytes, groups: bytes, _end: bytes = b"") -> None:
+        """Note the groups of a topic. Those that the server has lost stay until the next send."""
+        known = decode(self._groups.get(topic.decode(), groups))
+        if not known[1:] or known[:1] == decode(groups)[:1]:
+            self._groups[topic.decode()] = groups
 
     @override
     async def finish(self) -> None:
@@ -189,6 +202,9 @@ class RedisBroker(Broker):
                     stored.set_exception(
                         ConnectionError(f"{topic.name} is full, and {self} closed")
                     )
+            if self._has_started:
+                self._has_started = False
+                self.session.leave("processes")
             await self.session.close()
             await asyncio.gather(*tasks, return_exceptions=True)
 
@@ -382,11 +398,7 @@ class RedisBroker(Broker):
         """Let the server keep messages for a group, also if it loses its keys."""
         topic: Any = subscription.topics
         begin = "begin", topic.name, topic.partitions, subscription.group
-
-        def remember(results: list[bytes]) -> None:
-            self._groups[topic.name] = results[0]
-
-        self.session.send(begin, read=remember)
+        self.session.send(begin, read=lambda found: self._learn(topic.name.encode(), found[0]))
 
     def _look(self) -> None:
         """Begin anew after a reconnection: the server may be another one."""

@@ -32,5 +32,10 @@ def read_letter(entry: bytes, fields: list[bytes]) -> StoredLetter:
     if message is MALFORMED:
         message = message._replace(data=b" ".join(fields[2:]))
     time = datetime.fromtimestamp(int(entry.partition(b"-")[0]) / 1000, UTC)
-    topic, partition, group, name, reason = decode(fields[1])
+    try:
+        topic, partition, group, name, reason = decode(
+            fields[1], type=tuple[str, int, str, str, str]
+        )
+    except ValueError:  # it must not hide the others, and can be dropped
+        topic, partition, group, name, reason = "", 0, "", entry.decode(), "its entry is malformed"
     return StoredLetter(topic, partition, group, name, reason, key, message, time, entry.decode())

@@ -187,6 +187,9 @@ local function settle(topic, state, now)
     end
     redis.call('HSET', key_of(topic), 'wake:' .. number, table.concat(holders, ' '))
   end
+  if state.has_changed and fields[2] ~= redis.call('HGET', key_of(topic), 'groups') then
+    own.send_all({prefix .. 'processes'}, 'groups', topic, fields[2], '')
+  end
   state.groups, state.has_changed = groups, nil
   redis.call('HSET', key_of(topic), 'state', cjson.encode(state), unpack(fields))
   if not groups[1] then
@@ -198,8 +201,7 @@ end
 
 local function tidy(topic)
   local state, now = state_of(topic), math.floor(microseconds() / 1000)
-  if state.groups[1] then settle(topic, state, now) end
-  return state, now
+  return state, now, state.groups[1] and settle(topic, state, now)
 end
 
 -- Return a group. If it is new, it begins with the next message of each partition.
@@ -265,7 +267,7 @@ end
 function own.groups(only, least)
   local found = {}
   for _, topic in ipairs(only ~= '' and {only} or redis.call('SMEMBERS', prefix .. 'topics')) do
-    local state, now = tidy(topic)
+    local state, now, names = tidy(topic)
     for _, group in ipairs(state.groups) do
       local idle, behind = group.members[1] and 0 or math.max(0, now - group.seen), {}
       for number = 0, idle >= tonumber(least) and state.partitions - 1 or -1 do
@@ -274,7 +276,7 @@ function own.groups(only, least)
         local count = about and place - about[8]:match('%d+') + about[6] or 0
         behind[number + 1] = math.max(0, math.min(count, redis.call('XLEN', stream)))
       end
-      found[#found + 1] = {topic, group.name, #group.members, idle, behind}
+      found[#found + 1] = {topic, group.name, #group.members, idle, behind, names}
     end
   end
   return found
@@ -316,8 +318,11 @@ function own.take(topic, partition, group, member, last, after, place)
   local stream, tries, entries, bytes = key_of(topic, partition), 0, {}, 0
   local _, about = find(try('XINFO', 'GROUPS', stream), group, 2)
   if not about then
-    if find(state_of(topic).groups, group) then -- only the stream is lost
-      redis.call('XGROUP', 'CREATE', stream, group, 0, 'MKSTREAM')
+    -- Only the stream may be lost. All groups begin again, or this one would delete their entries.
+    for _, each in ipairs(state_of(topic).groups) do
+      if not find(try('XINFO', 'GROUPS', stream), each.name, 2) then
+        redis.call('XGROUP', 'CREATE', stream, each.name, 0, 'MKSTREAM')
+      end
     end
     return {100, 1, 0, 0, '', {}}
   end
