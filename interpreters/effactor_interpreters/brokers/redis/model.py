@@ -8,18 +8,20 @@ from collections import deque
 from hashlib import sha1
 from importlib import import_module
 from itertools import islice
-from marshal import dumps, loads
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor_interpreters.brokers.redis.client import CommandFailed, to_bytes
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
 _Number: TypeAlias = tuple[int, int]
 """Number of an entry of a stream."""
 
 _LAST: Final = 2**64 - 1
+
+_ANY_BYTES: Final = "latin-1"
+"""The encoding with which any bytes can be written as JSON."""
 
 
 @final
@@ -106,7 +108,7 @@ class RedisModel:
         finally:
             for client in self.clients:
                 if client.stream in keys.added:
-                    client.look()
+                    client.changed.set()
 
     def _run(self, number: bytes, _: bytes, *arguments: bytes) -> Any:
         table: Any = self._lua.table_from
@@ -116,10 +118,12 @@ class RedisModel:
         def to_lua(value: Any) -> Any:
             several: Any = value
             if isinstance(value, dict):
-                return table({to_bytes(name): to_lua(each) for name, each in several.items()})
+                return table({to_lua(name): to_lua(each) for name, each in several.items()})
             if isinstance(value, list):
                 return table([to_lua(each) for each in several])
-            return to_bytes(value) if isinstance(value, str) else False if value is None else value
+            if isinstance(value, str):
+                return value.encode(_ANY_BYTES)
+            return False if value is None else value
 
         def call(name: bytes, *parts: Any) -> Any:
             if name == b"PUBSUB":
@@ -132,26 +136,16 @@ class RedisModel:
         def encode(value: Any) -> bytes:
             return json.dumps(_from_lua(value, json=True)).encode()
 
-        def pack(value: Any) -> bytes:
-            return dumps(_from_lua(value))
-
-        def unpack(packed: bytes) -> Any:
-            return to_lua(loads(packed))  # noqa: S302 - what `pack` has written
-
-        redis = table({b"call": call, b"acl_check_cmd": _is_allowed})
+        redis = table({b"call": call, b"acl_check_cmd": lambda *_: True})
         cjson = table({b"decode": decode, b"encode": encode})
-        cmsgpack = table({b"pack": pack, b"unpack": unpack})
+        cmsgpack = table({b"unpack": decode, b"pack": encode})  # only the script reads this
         return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
-
-
-def _is_allowed(*_: bytes) -> bool:
-    return True
 
 
 def _from_lua(value: Any, *, json: bool = False) -> Any:
     """Return what the server makes of a script's value, for a reply or for JSON."""
     if isinstance(value, bytes):
-        return value.decode() if json else value
+        return value.decode(_ANY_BYTES) if json else value
     if value is None or value is False:
         return None
     if isinstance(value, int | float):
@@ -170,7 +164,7 @@ class ModelClient:
         self.channel: bytes = b""  # to which it has subscribed
         self._server = server
         self._commands: deque[Sequence[Any]] = deque()
-        self._changed = asyncio.Event()
+        self.changed: Final = asyncio.Event()  # set when there may be a reply
 
     async def connect(self) -> None:
         """Connect."""
@@ -183,7 +177,7 @@ class ModelClient:
         """Send commands."""
         await self._travel()
         self._commands += commands
-        self._changed.set()
+        self.changed.set()
 
     async def receive(self) -> Any:
         """Do the next command, and return the reply."""
@@ -204,10 +198,10 @@ class ModelClient:
                     return reply
                 patience = command[command.index("BLOCK") + 1] / 1000
                 self.stream = to_bytes(command[-2])
-            self._changed.clear()
+            self.changed.clear()
             try:
                 async with asyncio.timeout(patience):
-                    await self._changed.wait()
+                    await self.changed.wait()
             except TimeoutError:
                 is_late = True
 
@@ -218,15 +212,11 @@ class ModelClient:
             await asyncio.sleep(delay)
         self._check()
 
-    def look(self) -> None:
-        """Look again whether there is a reply."""
-        self._changed.set()
-
     def lose(self) -> None:
         """Lose the connection."""
         self._server.clients.pop(self, None)
         self._commands.clear()
-        self._changed.set()
+        self.changed.set()
 
     def _fail(self) -> None:
         """Lose the connection, before or after the commands have taken effect."""
@@ -260,12 +250,6 @@ class _Stream:
         self.entries: dict[_Number, list[bytes]] = {}
         self.last: _Number = (0, 0)
         self.groups: dict[bytes, _Group] = {}
-
-    def between(self, first: _Number, last: _Number) -> Iterator[list[Any]]:
-        """Yield the entries from one number to another, as replies have them."""
-        for number, fields in self.entries.items():
-            if first <= number <= last:
-                yield [b"%d-%d" % number, fields]
 
 
 def _number(text: bytes, number: int = 0) -> _Number:
@@ -313,7 +297,7 @@ class _Keys:
         return [b"%d" % seconds, b"%d" % microseconds]
 
     def do_exists(self, key: bytes) -> int:
-        return int(self._get(key, lambda: None) is not None)
+        return int(self.do_get(key) is not None)
 
     def do_del(self, *keys: bytes) -> int:
         for key in keys:
@@ -329,11 +313,10 @@ class _Keys:
         is_ending = self.do_exists(key) and key in self._ends
         return round(1000 * (self._ends[key] - self.now)) if is_ending else self.do_exists(key) - 2
 
-    def do_get(self, key: bytes) -> bytes | None:
-        value: bytes | None = self._get(key, lambda: None)
-        return value
+    def do_get(self, key: bytes) -> Any:
+        return self._get(key, lambda: None)
 
-    def do_set(self, key: bytes, value: bytes, *options: bytes) -> bytes | None:
+    def do_set(self, key: bytes, value: bytes, *options: bytes) -> Any:
         before = self.do_get(key)
         if b"NX" in options and before is not None:
             return None
@@ -353,9 +336,8 @@ class _Keys:
         self._put(key, values)
         return len(values) - before
 
-    def do_hget(self, key: bytes, field: bytes) -> bytes | None:
-        value: bytes | None = self._get(key, dict).get(field)
-        return value
+    def do_hget(self, key: bytes, field: bytes) -> Any:
+        return self._get(key, dict).get(field)
 
     def do_hgetall(self, key: bytes) -> list[bytes]:
         return [each for pair in self._get(key, dict).items() for each in pair]
@@ -395,16 +377,10 @@ class _Keys:
                 return None
             arguments = arguments[1:]
         stream: _Stream = self._get(key, _Stream)
-        milliseconds, last = stream.last
-        if arguments[0] == b"*":
-            now = int(self.now * 1000)
-            number = (now, 0) if now > milliseconds else (milliseconds, last + 1)
-        else:
-            number = _number(arguments[0])
+        following = max((int(self.now * 1000), 0), (stream.last[0], stream.last[1] + 1))
+        number = following if arguments[0] == b"*" else _number(arguments[0])
         if number <= stream.last:
-            raise CommandFailed(
-                "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-            )
+            raise CommandFailed("ERR The ID specified in XADD is not greater than the last one")
         stream.entries[number], stream.last = list(arguments[1:]), number
         self._put(key, stream)
         self.added.add(key)
@@ -414,8 +390,9 @@ class _Keys:
         return len(self._get(key, _Stream).entries)
 
     def do_xrange(self, key: bytes, first: bytes, last: bytes, *count: bytes) -> list[Any]:
-        found = list(self._get(key, _Stream).between(_number(first), _number(last, _LAST)))
-        return found[: int(count[1])] if count else found
+        least, most, entries = _number(first), _number(last, _LAST), self._get(key, _Stream).entries
+        found = ([b"%d-%d" % at, fields] for at, fields in entries.items() if least <= at <= most)
+        return list(islice(found, int(count[1]) if count else None))
 
     def do_xrevrange(self, key: bytes, last: bytes, first: bytes, *count: bytes) -> list[Any]:
         found = self.do_xrange(key, first, last)[::-1]
@@ -433,12 +410,8 @@ class _Keys:
         return len(gone)
 
     def do_xread(self, *arguments: bytes) -> list[Any] | None:
-        count = int(arguments[arguments.index(b"COUNT") + 1])
         key, after = arguments[-2:]
-        milliseconds, number = _number(after)
-        last: _Number = (_LAST, _LAST)
-        stream: _Stream = self._get(key, _Stream)
-        found = list(islice(stream.between((milliseconds, number + 1), last), count))
+        found = self.do_xrange(key, b"(" + after, b"+", *arguments[:2])  # which begin with COUNT
         return [[key, found]] if found else None
 
     # ------------------------------------------------------------ consumer groups

@@ -1,8 +1,7 @@
 """The one script that runs on the server: it does several things at once, or none of them.
 
 A call is a list of commands: Redis's own, and those that are defined here. They take effect
-together. A call may begin with `when`: if a value has changed meanwhile, nothing is done. So all
-rules can be decided here, in Python, from what was read before.
+together. Some are conditions: if `holds` or `fits` fails, or `publish` is refused, the call ends.
 
 The script does a batch of calls, see session.py. Its arguments are the prefix, the process, the
 number of the batch or "", and for each call: its tag, how many arguments follow, and its commands,
@@ -32,21 +31,6 @@ local own = {}
 -- Add an entry to the inbox of a process; false if the process is gone.
 function own.send(to, ...)
   return redis.call('XADD', prefix .. 'inbox:' .. to, 'NOMKSTREAM', '*', ...)
-end
-
--- Send to each of some sets of processes, and forget those that are gone. Return the number of the
--- entry that the caller itself gets, or '', and how many there were.
-function own.send_all(sets, ...)
-  local mine, all = '', redis.call('SUNION', unpack(sets))
-  for _, to in ipairs(all) do
-    local entry = own.send(to, ...)
-    if not entry then
-      for _, set in ipairs(sets) do redis.call('SREM', set, to) end
-    elseif to == process then
-      mine = entry
-    end
-  end
-  return mine, #all
 end
 
 -- Send to a process that still has a system of this name: else it may never read the entry.
@@ -81,12 +65,6 @@ function own.stay(set, patience)
   local heard = topic == '' and redis.call('SMEMBERS', prefix .. 'topics') or {topic or nil}
   for _, each in ipairs(heard) do redis.call('HDEL', key_of(each), 'quiet') end
   if own.keep(set, patience) then living(set) end
-end
-
--- Return the number of the last entry of the caller's inbox.
-function own.last_entry()
-  local last = redis.call('XREVRANGE', prefix .. 'inbox:' .. process, '+', '-', 'COUNT', 1)[1]
-  return last and last[1] or '0-0'
 end
 
 -- ------------------------------------------------------------ topics; see consumer_group.py
@@ -361,7 +339,8 @@ function own.take(topic, partition, group, member, last, after, place)
   local is_new = entries[1] and after == '' and (first or about[8] ~= last)
   tries = first and entries[1] and entries[1][1] == first[1] and tries or 0
   if not is_new then return {0, has_more, tries, 0, '', entries} end
-  return {0, has_more, tries, microseconds(), own.last_entry(), entries}
+  local heard = redis.call('XREVRANGE', prefix .. 'inbox:' .. process, '+', '-', 'COUNT', 1)[1]
+  return {0, has_more, tries, microseconds(), heard and heard[1] or '0-0', entries}
 end
 
 -- Add an entry to a partition, and wake who reads it. `at` has the fields `N`, `id` and `wake:N`.
@@ -417,10 +396,17 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
     append(topic, partition, at, key, message)
   end
   if at[7] then return {'', lost, slowest, groups} end
-  local of_all = prefix .. 'subscribers:'
-  local sets = {of_all, of_all .. topic}
-  local mine, count = own.send_all(sets, 'publish', topic, sender, key, message, '')
-  if at[5] and count == 0 then redis.call('HSET', key_of(topic), 'quiet', 1) end
+  local of_all, of_topic, mine = prefix .. 'subscribers:', prefix .. 'subscribers:' .. topic, ''
+  local subscribers = redis.call('SUNION', of_all, of_topic)
+  for _, to in ipairs(subscribers) do
+    local entry = own.send(to, 'publish', topic, sender, key, message, '')
+    if not entry then
+      for _, set in ipairs({of_all, of_topic}) do redis.call('SREM', set, to) end
+    elseif to == process then
+      mine = entry
+    end
+  end
+  if at[5] and not subscribers[1] then redis.call('HSET', key_of(topic), 'quiet', 1) end
   return {mine, lost, slowest, groups}
 end
 
@@ -489,16 +475,8 @@ local function run(at, stop)
   local results = {}
   while at < stop do
     local last = at + tonumber(ARGV[at])
-    local name, result = ARGV[at + 1]
-    if name == 'when' then
-      local value = redis.call('HGET', ARGV[at + 2], ARGV[at + 3]) or ''
-      if value ~= ARGV[at + 4] then return results end
-      result = 1
-    elseif own[name] then
-      result = own[name](unpack(ARGV, at + 2, last))
-    else
-      result = redis.call(unpack(ARGV, at + 1, last))
-    end
+    local name = ARGV[at + 1]
+    local result = (own[name] or redis.call)(unpack(ARGV, at + (own[name] and 2 or 1), last))
     results[#results + 1] = result or false -- nil would end the list
     if ends[name] and ends[name](result) then break end
     at = last + 1
