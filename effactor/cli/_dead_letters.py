@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import json
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from effactor._quoting import one_line
 from effactor.cli._console import WrongInput, document
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor.topics._broker import Broker, StoredLetter
 
 _URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
 SERVER: Final = (
@@ -58,11 +63,38 @@ def drop(*, every: bool, **choice: Any) -> None:
     _run("drop", **choice)
 
 
-def _run(verb: str, *, as_json: bool, **choice: Any) -> None:
+def ask_server(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix: str) -> Any:
+    """Make a request of the server that the options `SERVER` name."""
+    # Here, because a worker may have another broker.
+    from effactor_interpreters.brokers.redis.broker import RedisBroker
+
+    async def ask(server: Broker) -> Any:
+        try:
+            return await request(server)
+        finally:
+            await server.finish()
+
     try:
-        rows, refused = asyncio.run(_apply(verb, **choice))
-    except (OSError, ValueError) as error:
+        return asyncio.run(ask(RedisBroker(broker, prefix=prefix)))
+    except (OSError, ValueError, LookupError) as error:
         raise WrongInput(str(error)) from None
+
+
+def _run(verb: str, names: Any, group: str | None, *, as_json: bool, **server: str) -> None:
+    """Call a method of the broker with each chosen letter, and list those that are done."""
+    rows, refused = list[Any](), list[LookupError]()
+
+    async def apply(broker: Broker) -> None:
+        await broker.start()
+        for it in await broker.dead_letters(group=group):
+            is_chosen = not names or it.topic in names or it.id in names
+            try:
+                if is_chosen and (not verb or await getattr(broker, verb)(it)):
+                    rows.append(_row(it))
+            except LookupError as error:  # the others are sent nevertheless
+                refused.append(error)
+
+    ask_server(apply, **server)
     line = "{time:.19}  {id}  {group}  key={key!r}  {reason}  {type} {message}"
     lines = [one_line(line.format(**row), 1_000) for row in rows] or ["no dead letters"]
     document(json.dumps(rows) if as_json else "\n".join(lines))
@@ -70,30 +102,7 @@ def _run(verb: str, *, as_json: bool, **choice: Any) -> None:
         raise WrongInput(one_line(f"{len(refused)} left: {refused[0]}", 1_000))
 
 
-async def _apply(
-    verb: str, names: tuple[str, ...], group: str | None, broker: str, prefix: str
-) -> tuple[list[dict[str, Any]], list[LookupError]]:
-    """Call a method of the broker with each chosen letter; return those done, and the errors."""
-    from effactor_interpreters.brokers.redis.broker import RedisBroker
-
-    server, rows, refused = RedisBroker(broker, prefix=prefix), list[Any](), list[LookupError]()
-    try:
-        await server.start()
-        for it in await server.dead_letters(group=group):
-            is_chosen = not names or it.topic in names or it.id in names
-            try:
-                if is_chosen and (not verb or await getattr(server, verb)(it)):
-                    kind, text = (
-                        it.message.type_name,
-                        it.message.data.decode(errors="backslashreplace"),
-                    )
-                    row = {
-                        name: getattr(it, name)
-                        for name in ("id", "topic", "group", "key", "reason")
-                    }
-                    rows.append(row | {"time": it.time.isoformat(), "type": kind, "message": text})
-            except LookupError as error:  # the others are sent nevertheless
-                refused.append(error)
-    finally:
-        await server.finish()
-    return rows, refused
+def _row(letter: StoredLetter) -> dict[str, Any]:
+    row = {name: getattr(letter, name) for name in ("id", "topic", "group", "key", "reason")}
+    kind, text = letter.message.type_name, letter.message.data.decode(errors="backslashreplace")
+    return row | {"time": letter.time.isoformat(), "type": kind, "message": text}

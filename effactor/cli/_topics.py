@@ -4,20 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 import effactor.cli._console as console
 from effactor.cli._console import FINE, WrongInput, level_option, progress, show_log
-from effactor.cli._dead_letters import SERVER, dead_letters
+from effactor.cli._dead_letters import SERVER, ask_server, dead_letters
 from effactor.cli._targets import load, load_module
 from effactor.stream_agents._app import App
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics._broker import Broker
 
 
 @click.group
@@ -38,7 +33,7 @@ def show_lag(topic: str | None, **server: str) -> None:
     """
     rows = [
         (group.topic, group.name, *partition, group.members)
-        for group in _ask(lambda broker: broker.groups(topic), **server)
+        for group in ask_server(lambda broker: broker.groups(topic), **server)
         for partition in enumerate(group.behind)
     ]
     _show(topic, ("partition", "behind", "members"), rows)
@@ -54,7 +49,7 @@ def show_groups(topic: str | None, **server: str) -> None:
     """
     rows = [
         (it.topic, it.name, it.members, sum(it.behind), timedelta(seconds=round(it.idle)))
-        for it in _ask(lambda broker: broker.groups(topic), **server)
+        for it in ask_server(lambda broker: broker.groups(topic), **server)
     ]
     _show(topic, ("members", "behind", "idle"), rows)
 
@@ -64,7 +59,7 @@ def show_groups(topic: str | None, **server: str) -> None:
 @click.argument("group")
 def remove_group(topic: str, group: str, **server: str) -> None:
     """Remove a consumer group that has no members, and delete the messages that only it needs."""
-    _ask(lambda broker: broker.remove_group(topic, group), **server)
+    ask_server(lambda broker: broker.remove_group(topic, group), **server)
     console.text(f"removed the group {group} of {topic}")
 
 
@@ -75,22 +70,6 @@ def _show(topic: str | None, numbers: tuple[str, ...], rows: list[Any]) -> None:
     line = "  ".join(map("{{:{}{}}}".format, "<<>>>", widths))
     none = "there is no consumer group" + (f" of {topic}" if topic else "")
     console.document("\n".join(line.format(*row) for row in table) if rows else none)
-
-
-def _ask(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix: str) -> Any:
-    # Here, because a worker may have another broker.
-    from effactor_interpreters.brokers.redis.broker import RedisBroker
-
-    async def ask(server: Broker) -> Any:
-        try:
-            return await request(server)
-        finally:
-            await server.finish()
-
-    try:
-        return asyncio.run(ask(RedisBroker(broker, prefix=prefix)))
-    except (OSError, ValueError, LookupError) as error:
-        raise WrongInput(str(error)) from None
 
 
 @click.command

@@ -15,7 +15,7 @@ from typing_extensions import TypeVar
 from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
     from datetime import datetime
 
     from effactor.topics._topic import Key, Subscription, Topic
@@ -379,6 +379,19 @@ class Broker(ABC):
     async def drop(self, letter: StoredLetter) -> bool:
         """Delete a dead letter. Return False if it was sent again or dropped before."""
         raise NotImplementedError
+
+
+def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
+    """Return the error for a topic that others use with another number of partitions."""
+    what = f"topic {topic.name!r} has {known} partitions, not {topic.partitions}"
+    return ValueError(f"{what}; use the same number everywhere")
+
+
+def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capacity: int) -> None:
+    """Tell listeners of a message that a full partition has dropped."""
+    reason = f"the topic {topic} is full: its groups have not handled {capacity} messages"
+    for listener in listeners:
+        listener.lost(topic, message, reason)
 
 
 def no_group(letter: StoredLetter) -> LookupError:

@@ -23,6 +23,8 @@ from effactor.topics._broker import (
     StoredLetter,
     check_removed,
     no_group,
+    report_dropped,
+    wrong_partitions,
 )
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
@@ -69,7 +71,7 @@ class MemoryBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
     ) -> asyncio.Future[None] | None:
         """Give a message to all listeners and groups: at once, unless its partition is full."""
-        _, prepared, _, is_removed = self.prepare(topic, message, key)
+        publication = self.prepare(topic, message, key)
         log, number = self._logs.get(topic.name), None
         if log is not None and log.groups and self._overflow != "drop_oldest":
             number = log.number_for(topic, key)
@@ -79,14 +81,12 @@ class MemoryBroker(Broker):
                     raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
                 loop = asyncio.get_running_loop()
                 room: asyncio.Future[None] = loop.create_future()
-                kept.senders[room] = partial(
-                    self.accept, topic, prepared, key, is_removed, sender, number
-                )
+                kept.senders[room] = partial(self.accept, *publication, sender, number)
                 timer = loop.call_later(10, log.warn, topic.name, number)
                 room.add_done_callback(lambda _: timer.cancel())
                 room.add_done_callback(lambda _: kept.senders.pop(room, None))
                 return room
-        self.accept(topic, prepared, key, is_removed, sender, number)
+        self.accept(*publication, sender, number)
         return None
 
     @override
@@ -115,15 +115,9 @@ class MemoryBroker(Broker):
         if log is not None and log.groups:
             number = log.number_for(topic, key) if number is None else number
             log.add(number, message, key)
-            if (
-                self._overflow == "drop_oldest"
-                and len(log.partitions[number].messages) > self._capacity
-            ):
-                lost, why = log.drop_oldest(number), f"its groups have not handled {self._capacity}"
-                for listener in self._listeners:
-                    listener.lost(
-                        topic.name, lost, f"the topic {topic.name} is full: {why} messages"
-                    )
+            is_over = len(log.partitions[number].messages) > self._capacity
+            if is_over and self._overflow == "drop_oldest":
+                report_dropped(self._listeners, topic.name, log.drop_oldest(number), self._capacity)
         for listener in self._listeners:
             listener.receive(topic.name, message, key, sender)
 
@@ -146,11 +140,10 @@ class MemoryBroker(Broker):
         def detach() -> None:
             self._listeners = tuple(each for each in self._listeners if each is not listener)
             for name, log in () if self._listeners else self._logs.items():
+                text = f"{name} is full, and its systems have ended"
                 for room in (room for kept in log.partitions for room in kept.senders):
                     if not room.done():
-                        room.set_exception(
-                            RuntimeError(f"{name} is full, and its systems have ended")
-                        )
+                        room.set_exception(RuntimeError(text))
 
         return detach
 
@@ -162,10 +155,9 @@ class MemoryBroker(Broker):
         if log is None:
             log = self._logs[topic.name] = _Log(topic.partitions, self._capacity)
         log.check(topic)
-        group = log.groups.get(str(subscription.group))
-        if group is None:
-            group = log.groups[str(subscription.group)] = _Group(log)
-        return GroupMember(self, topic.name, group, subscription, wake)
+        if (name := str(subscription.group)) not in log.groups:
+            log.groups[name] = _Group(log)
+        return GroupMember(self, topic.name, log.groups[name], subscription, wake)
 
     @override
     def members(self, topic: str, group: str) -> int:
@@ -257,10 +249,7 @@ class _Log:
     def check(self, topic: Topic[Any]) -> None:
         """Refuse a topic with another number of partitions."""
         if len(self.partitions) != topic.partitions:
-            raise ValueError(
-                f"topic {topic.name!r} has {len(self.partitions)} partitions, not "
-                f"{topic.partitions}; use the same number everywhere"
-            )
+            raise wrong_partitions(topic, len(self.partitions))
 
     def number_for(self, topic: Topic[Any], key: Key | None) -> int:
         """Choose the partition of a message."""

@@ -111,27 +111,20 @@ class PendingRequests:
             self._take(request, kind, data)
 
     def _take(self, request: Request, kind: bytes, data: bytes) -> None:
-        try:
-            value = self._read(request, kind, data)
-        except Exception as error:
-            handler_failed(request.reply, error)
-            return
+        message, envelope, codec = request.message, request.envelope, self._codec
+        read = envelope and envelope.cell.system.topics.decode_with
         del self.requests[request.number]
-        if kind == b"refused":
-            request.reply.set_exception(value)
-        elif kind in {b"raised", b"failure"}:
-            handler_failed(request.reply, value)
-        else:
-            request.reply.set_result(value)
-
-    def _read(self, request: Request, kind: bytes, data: bytes) -> Any:
-        if kind == b"end":
-            return None
-        if kind in {b"refused", b"raised"}:
-            return read_error(request.message, data, request.path, self._codec)
-        read = request.envelope and request.envelope.cell.system.topics.decode_with
-        value = read_reply(request.message, data, self._codec, read)
-        return Failed(value) if kind == b"failure" else value
+        try:
+            if kind == b"refused":
+                request.reply.set_exception(read_error(message, data, request.path, codec))
+            elif kind == b"raised":
+                handler_failed(request.reply, read_error(message, data, request.path, codec))
+            elif kind == b"failure":
+                handler_failed(request.reply, Failed(read_reply(message, data, codec, read)))
+            else:
+                request.reply.set_result(read_reply(message, data, codec, read) if data else None)
+        except Exception as error:  # it cannot be decoded
+            handler_failed(request.reply, error)
 
     # ------------------------------------------------------------ requests that are lost
 

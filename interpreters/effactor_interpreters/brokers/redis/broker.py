@@ -14,7 +14,14 @@ from typing_extensions import override
 
 from effactor._arguments import check_choice, check_type, count, number
 from effactor.errors import MailboxFull
-from effactor.topics._broker import Broker, Group, check_removed, no_group
+from effactor.topics._broker import (
+    Broker,
+    Group,
+    check_removed,
+    no_group,
+    report_dropped,
+    wrong_partitions,
+)
 from effactor.topics._codecs import Codec
 from effactor_interpreters.brokers.redis.client import (
     CONNECTING,
@@ -24,7 +31,6 @@ from effactor_interpreters.brokers.redis.client import (
     pairs,
     redis_clients,
     unpack,
-    wrong_partitions,
 )
 from effactor_interpreters.brokers.redis.consumer_group import Publication, RedisMember, Witness
 from effactor_interpreters.brokers.redis.dead_letters import read_letter
@@ -226,11 +232,8 @@ class RedisBroker(Broker):
 
     def _send(self, sending: _Sending, tries: int) -> None:
         """Send a message; *tries* is 0, or counts from 1 if it is the first of those that wait."""
-        if tries and sending.stored.done():
-            self._next(sending.place)
-        else:
-            call = self.session.call(*sending.commands, adds=True)
-            call.add_done_callback(partial(self._sent, sending, tries))
+        call = self.session.call(*sending.commands, adds=True)
+        call.add_done_callback(partial(self._sent, sending, tries))
 
     def _sent(self, sending: _Sending, tries: int, call: asyncio.Future[Any]) -> None:
         topic, message, _, stored = sending
@@ -238,28 +241,25 @@ class RedisBroker(Broker):
             entry = self.outcome(topic, self._capacity, call.result(), tries)
             if entry == b"full" and self._overflow == "reject":
                 raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
+            if entry != b"full" and not stored.done():
+                stored.set_result(entry)
         except Exception as error:
             if not stored.done():
                 stored.set_exception(error)
-        else:
-            if entry == b"full":
-                if not tries:
-                    self._waiting.setdefault(sending.place, deque()).append(sending)
-                if self._waiting[sending.place][0] is sending:
-                    pause = min(PAUSE, 0.005 * (1 + tries**2))
-                    asyncio.get_running_loop().call_later(pause, self._send, sending, tries + 1)
-                return
-            if not stored.done():
-                stored.set_result(entry)
-        if tries:
-            self._next(sending.place)
+        if not (tries or stored.done()):
+            self._waiting.setdefault(sending.place, deque()).append(sending)
+        if self._waiting and (line := self._waiting.get(sending.place)) and line[0] is sending:
+            pause = 0 if stored.done() else min(PAUSE, 0.005 * (1 + tries**2))
+            stored.get_loop().call_later(pause, self._send_first, sending.place, tries + 1)
 
-    def _next(self, place: tuple[str, int]) -> None:
-        """Go on with the next message that waits for room in a partition."""
+    def _send_first(self, place: tuple[str, int], tries: int) -> None:
+        """Go on with the first message that still waits for room in a partition."""
         line = self._waiting[place]
-        line.popleft()
+        while line and line[0].stored.done():
+            line.popleft()
+            tries = 1
         if line:
-            asyncio.get_running_loop().call_soon(self._send, line[0], 1)
+            self._send(line[0], tries)
         else:
             del self._waiting[place]
 
@@ -325,11 +325,7 @@ class RedisBroker(Broker):
         if entry == b"partitions":
             raise wrong_partitions(topic, int(lost))
         if lost:
-            reason = (
-                f"the topic {topic.name} is full: its groups have not handled {capacity} messages"
-            )
-            for listener in self._listeners:
-                listener.lost(topic.name, unpack(lost), reason)
+            report_dropped(self._listeners, topic.name, unpack(lost), capacity)
         return entry  # type: ignore[no-any-return]
 
     async def _heard(self, outcome: Awaitable[bytes]) -> None:

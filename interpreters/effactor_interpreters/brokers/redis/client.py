@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from msgspec.json import decode, encode
-
-    from effactor.topics._topic import Topic
 else:
     try:
         from msgspec.json import decode, encode
@@ -26,14 +24,6 @@ else:
         decode = encode = None
 
 __all__ = ["decode", "encode"]
-
-
-def require_msgspec(where: str) -> None:
-    """Raise the error that says what to install if msgspec is missing."""
-    if not callable(encode):
-        raise ModuleNotFoundError(
-            f"{where} needs msgspec: pip install 'effactor[redis]'", name="msgspec"
-        )
 
 
 def pack(encoded: Encoded) -> bytes:
@@ -47,26 +37,10 @@ def unpack(packed: bytes) -> Encoded:
     return Encoded(name.decode(), data)
 
 
-def to_bytes(value: Any) -> bytes:
-    """Write a part of a command."""
-    return value if isinstance(value, bytes) else str(value).encode()
-
-
 def pairs(flat: list[bytes]) -> Iterator[tuple[bytes, bytes]]:
     """Yield the pairs of a list that Redis gives instead of a dict."""
     return zip(flat[::2], flat[1::2], strict=True)
 
-
-def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
-    """Return the error for a topic that others use with another number of partitions."""
-    return ValueError(
-        f"topic {topic.name!r} has {known} partitions, not {topic.partitions}; use the same number "
-        "everywhere"
-    )
-
-
-MODEL: Final = "a model"
-"""The address of a model of a server."""
 
 CONNECTING: Final = 5.0
 """Seconds to wait for a server."""
@@ -168,9 +142,11 @@ def _lost(error: Exception) -> OSError:
 
 def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
     """Return what makes clients of a server, and the server's address without credentials."""
-    require_msgspec(where)
+    if not callable(encode):
+        text = f"{where} needs msgspec: pip install 'effactor[redis]'"
+        raise ModuleNotFoundError(text, name="msgspec")
     if hasattr(server, "new_client"):  # the model of a server
-        return server.new_client, MODEL
+        return server.new_client, "a model"
     try:
         from redis.asyncio import ConnectionPool
 

@@ -10,7 +10,7 @@ from importlib import import_module
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
-from effactor_interpreters.brokers.redis.client import CommandFailed, to_bytes
+from effactor_interpreters.brokers.redis.client import CommandFailed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -92,7 +92,7 @@ class RedisModel:
         keys = self._keys
         keys.now = asyncio.get_running_loop().time() + self.ahead
         keys.added.clear()
-        name, *arguments = [to_bytes(part) for part in command]
+        name, *arguments = [_to_bytes(part) for part in command]
         try:
             if name == b"SCRIPT":
                 number = sha1(arguments[1], usedforsecurity=False).hexdigest().encode()
@@ -128,7 +128,7 @@ class RedisModel:
         def call(name: bytes, *parts: Any) -> Any:
             if name == b"PUBSUB":
                 return to_lua([parts[1], sum(each.channel == parts[1] for each in self.clients)])
-            return to_lua(self._keys.do(name, *map(to_bytes, parts)))
+            return to_lua(self._keys.do(name, *map(_to_bytes, parts)))
 
         def decode(text: bytes) -> Any:
             return to_lua(json.loads(text))
@@ -140,6 +140,11 @@ class RedisModel:
         cjson = table({b"decode": decode, b"encode": encode})
         cmsgpack = table({b"unpack": decode, b"pack": encode})  # only the script reads this
         return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
+
+
+def _to_bytes(value: Any) -> bytes:
+    """Write a part of a command."""
+    return value if isinstance(value, bytes) else str(value).encode()
 
 
 def _from_lua(value: Any, *, json: bool = False) -> Any:
@@ -191,13 +196,13 @@ class ModelClient:
                     self._fail()
                 command = self._commands[0]
                 reply = self._server.do(command)
-                self.channel = to_bytes(command[1]) if command[0] == "SUBSCRIBE" else b""
+                self.channel = _to_bytes(command[1]) if command[0] == "SUBSCRIBE" else b""
                 if reply is not None or is_late or "BLOCK" not in command:
                     self._commands.popleft()
                     await self._travel()
                     return reply
                 patience = command[command.index("BLOCK") + 1] / 1000
-                self.stream = to_bytes(command[-2])
+                self.stream = _to_bytes(command[-2])
             self.changed.clear()
             try:
                 async with asyncio.timeout(patience):

@@ -74,6 +74,7 @@ class Session:
         self.prefix: Final = prefix
         self.place: Final = f"{address} {prefix}"  # the same for those who share keys
         self.patience: Final = patience
+        self.milliseconds: Final = round(1000 * patience)  # as the server takes it
         self.process: Final = uuid4().hex  # the name of the inbox
         self.inbox: Final = ProcessInbox(f"{prefix}inbox:{self.process}")
         self.renewals: Final[list[Callable[[], None]]] = []  # called when there is a new inbox
@@ -421,11 +422,6 @@ class Session:
         )
         _log.error(text, self.address, self.patience)
         self._new_inbox()
-
-    @property
-    def milliseconds(self) -> int:
-        """The patience, as the server takes it."""
-        return round(1000 * self.patience)
 
     async def _listen(self, client: Client) -> NoReturn:
         """Receive the entries of the inbox."""
