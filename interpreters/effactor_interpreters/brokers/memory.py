@@ -71,7 +71,7 @@ class MemoryBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
     ) -> asyncio.Future[None] | None:
         """Give a message to all listeners and groups: at once, unless its partition is full."""
-        publication = self.prepare(topic, message, key)
+        publication: tuple[Any, Any, Any, bool] = self.prepare(topic, message, key)
         log, number = self._logs.get(topic.name), None
         if log is not None and log.groups and self._overflow != "drop_oldest":
             number = log.number_for(topic, key)

@@ -136,7 +136,9 @@ class RedisModel:
         def encode(value: Any) -> bytes:
             return json.dumps(_from_lua(value, json=True)).encode()
 
-        redis = table({b"call": call, b"acl_check_cmd": lambda *_: True})
+        redis = table(
+            {b"call": call, b"acl_check_cmd": self._lua.eval("function() return true end")}
+        )
         cjson = table({b"decode": decode, b"encode": encode})
         cmsgpack = table({b"unpack": decode, b"pack": encode})  # only the script reads this
         return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
