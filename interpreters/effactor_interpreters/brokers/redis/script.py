@@ -33,6 +33,21 @@ function own.send(to, ...)
   return redis.call('XADD', prefix .. 'inbox:' .. to, 'NOMKSTREAM', '*', ...)
 end
 
+-- Send to each of some sets of processes, and forget those that are gone. Return the number of the
+-- entry that the caller itself gets, or '', and how many there were.
+function own.send_all(sets, ...)
+  local mine, all = '', redis.call('SUNION', unpack(sets))
+  for _, to in ipairs(all) do
+    local entry = own.send(to, ...)
+    if not entry then
+      for _, set in ipairs(sets) do redis.call('SREM', set, to) end
+    elseif to == process then
+      mine = entry
+    end
+  end
+  return mine, #all
+end
+
 -- Send to a process that still has a system of this name: else it may never read the entry.
 function own.send_to_system(name, to, ...)
   return redis.call('SISMEMBER', prefix .. 'system:' .. name, to) == 1 and own.send(to, ...)
@@ -396,17 +411,10 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
     append(topic, partition, at, key, message)
   end
   if at[7] then return {'', lost, slowest, groups} end
-  local of_all, of_topic, mine = prefix .. 'subscribers:', prefix .. 'subscribers:' .. topic, ''
-  local subscribers = redis.call('SUNION', of_all, of_topic)
-  for _, to in ipairs(subscribers) do
-    local entry = own.send(to, 'publish', topic, sender, key, message, '')
-    if not entry then
-      for _, set in ipairs({of_all, of_topic}) do redis.call('SREM', set, to) end
-    elseif to == process then
-      mine = entry
-    end
-  end
-  if at[5] and not subscribers[1] then redis.call('HSET', key_of(topic), 'quiet', 1) end
+  local of_all = prefix .. 'subscribers:'
+  local sets = {of_all, of_all .. topic}
+  local mine, count = own.send_all(sets, 'publish', topic, sender, key, message, '')
+  if at[5] and count == 0 then redis.call('HSET', key_of(topic), 'quiet', 1) end
   return {mine, lost, slowest, groups}
 end
 
