@@ -158,6 +158,7 @@ class Cluster:
 
     def prove(self) -> None:
         """Wait until each stream has got a new message through. So no earlier ask hangs."""
+        sleep(5 * TICK)  # a delay that ends after `began` would count until the next proof
         began = monotonic()
         streams = [(pid, *stream) for pid in self.workers.values() for stream in STREAMS]
         self.wait_for(

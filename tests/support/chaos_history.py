@@ -212,7 +212,7 @@ class History:
                     if start >= until:
                         break
                     if (total := total + end - start) > SURELY_SHORT:
-                        yield Fault(LONG, first, end, frozenset({slot}))
+                        yield Fault(LONG, start, end, frozenset({slot}))
                         break
 
     def _proved(self, time: float) -> float:
