@@ -302,6 +302,17 @@ async def test_after_a_loss_of_data_it_is_claimed_again_or_stopped(world: World)
         assert not here.is_active(Noted, "ada")
 
 
+async def test_one_instance_is_left_after_the_server_has_evicted_the_claims(world: World) -> None:
+    server = RedisModel()
+    (one, here), (two, there) = _shop(server), _shop(server)
+    async with one, two:
+        await here.ask(Cart, "ada", "a")
+        assert server.do(("DEL", "effactor:virtual:shop")) == 1
+        assert await there.ask(Cart, "ada", "b") == ["b"]
+        await asyncio.sleep(3)
+        assert await here.ask(Cart, "ada", "c") == ["b", "c"]
+
+
 async def test_on_stopped_is_interrupted_when_the_lease_ends(world: World) -> None:
     server = RedisModel()
     system, registry = _shop(server, patience=0.5)

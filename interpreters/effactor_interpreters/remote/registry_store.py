@@ -80,7 +80,7 @@ class RedisRegistryStore(RegistryStore):
         session.presence.expirations.append(lambda: self._lose(list(self._held)))
         session.renewals.append(self._claim_again)
         session.reconnections.append(self._claim_again)
-        session.beats.append(self._sweep)
+        session.beats.extend((self._sweep, self._check))
         session.repeated[self._name] = "keep", self._name, session.milliseconds
 
     # ------------------------------------------------------------ claims
@@ -151,6 +151,16 @@ class RedisRegistryStore(RegistryStore):
         held = list(self._held)
         for keys in (held[at : at + _AT_ONCE] for at in range(0, len(held), _AT_ONCE)):
             self._session.send(*map(self._claim, keys), read=partial(read, keys))
+
+    def _check(self) -> None:
+        """Look at the oldest claim: a server that evicts keys can lose the hash, and no more."""
+
+        def read(holders: list[bytes | None]) -> None:
+            if holders != [self._session.process.encode()]:
+                self._claim_again()
+
+        if self._held:
+            self._session.send(("HGET", self._name, next(iter(self._held))), read=read)
 
     def _lose(self, keys: list[str]) -> None:
         """Stop actors that another process has, or may have."""

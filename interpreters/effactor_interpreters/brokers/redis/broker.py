@@ -394,7 +394,11 @@ class RedisBroker(Broker):
         """Let the server keep messages for a group, also if it loses its keys."""
         topic: Any = subscription.topics
         begin = "begin", topic.name, topic.partitions, subscription.group
-        self.session.send(begin, read=lambda found: self._learn(topic.name.encode(), found[0]))
+
+        def remember(results: list[bytes]) -> None:
+            self._learn(topic.name.encode(), results[0])
+
+        self.session.send(begin, read=remember)
 
     def _look(self) -> None:
         """Begin anew after a reconnection: the server may be another one."""
