@@ -83,16 +83,6 @@ def _read_groups(results: list[Any]) -> list[Group]:
     )
 
 
-def _warn_of_groups(results: list[Any]) -> None:
-    text = (
-        "the group %s has had no member for %d minutes, and holds back %d messages of the topic "
-        "%s; if it is no longer used: effactor topics remove-group %s %s"
-    )
-    for topic, name, _, behind, idle in _read_groups(results):
-        if any(behind):
-            _log.warning(text, name, idle // 60, sum(behind), topic, topic, quote(name))
-
-
 @final
 class RedisBroker(Broker):
     """A broker that connects processes through a Redis server: `RedisBroker("redis://localhost")`.
@@ -183,7 +173,13 @@ class RedisBroker(Broker):
     def _found_groups(self, results: list[Any]) -> None:
         for topic, *_, groups in results[0]:
             self._learn(topic, groups)
-        _warn_of_groups(results)
+        text = (
+            "the group %s has had no member for %d minutes, and holds back %d messages of the "
+            "topic %s; if it is no longer used: effactor topics remove-group %s %s"
+        )
+        for topic, name, _, behind, idle in _read_groups(results):
+            if any(behind):
+                _log.warning(text, name, idle // 60, sum(behind), topic, topic, quote(name))
 
     def _learn(self, topic: bytes, groups: bytes, _end: bytes = b"") -> None:
         """Note the groups of a topic. Those that the server has lost stay until the next send."""

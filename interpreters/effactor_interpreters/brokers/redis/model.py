@@ -195,7 +195,11 @@ class ModelClient:
             patience = None
             if self._commands:
                 if self._server.failing is not None:
-                    self._fail()
+                    is_done, self._server.failing = self._server.failing, None
+                    for command in self._commands if is_done else ():
+                        self._server.do(command)
+                    self.lose()
+                    continue
                 command = self._commands[0]
                 reply = self._server.do(command)
                 self.channel = _to_bytes(command[1]) if command[0] == "SUBSCRIBE" else b""
@@ -224,14 +228,6 @@ class ModelClient:
         self._server.clients.pop(self, None)
         self._commands.clear()
         self.changed.set()
-
-    def _fail(self) -> None:
-        """Lose the connection, before or after the commands have taken effect."""
-        is_done, self._server.failing = self._server.failing, None
-        for command in self._commands if is_done else ():
-            self._server.do(command)
-        self.lose()
-        self._check()
 
     def _check(self) -> None:
         if self not in self._server.clients:

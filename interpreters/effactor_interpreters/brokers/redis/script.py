@@ -231,9 +231,12 @@ function own.attend(topic, partitions, name, member, how, span)
   local index, before = find(group.members, member)
   local ends = (how == 'active' or how == 'stuck') and now + span or 0
   if index then table.remove(group.members, index) end
-  -- Next to those of its process: a loop that follows another one inherits its share.
-  index = index or find(group.members, process, 'process')
-  index = before and index or index and index + 1 or #group.members + 1
+  -- Behind those of its process: a loop that follows another one inherits its share, and one that
+  -- only joins them takes no partition from a member that would be left without any.
+  for at, each in ipairs(before and {} or group.members) do
+    if each.process == process then index = at + 1 end
+  end
+  index = index or #group.members + 1
   table.insert(group.members, index, {name = member, process = process, state = how, ends = ends})
   group.seen, group.has_changed = now, not (before and before.state == how) and 1 or nil
   group.ends = group.ends and now + span + member:match('%d+$')
@@ -484,7 +487,8 @@ local function run(at, stop)
   while at < stop do
     local last = at + tonumber(ARGV[at])
     local name = ARGV[at + 1]
-    local result = (own[name] or redis.call)(unpack(ARGV, at + (own[name] and 2 or 1), last))
+    local first = own[name] and at + 2 or at + 1 -- Redis's own take their name, too
+    local result = (own[name] or redis.call)(unpack(ARGV, first, last))
     results[#results + 1] = result or false -- nil would end the list
     if ends[name] and ends[name](result) then break end
     at = last + 1
