@@ -224,6 +224,6 @@ async def test_what_cannot_be_traced_is_refused(
     given: Any = "shop"
     with pytest.raises(TypeError, match="system must be an ActorSystem, got 'shop'"):
         trace_messages(given)
-    monkeypatch.setitem(sys.modules, "opentelemetry", None)
+    monkeypatch.setitem(sys.modules, "opentelemetry.trace", None)
     with pytest.raises(ModuleNotFoundError, match=r"pip install 'effactor\[otel\]'"):
         trace_messages(system)
