@@ -95,7 +95,8 @@ async def kept_but_not_told_fixed() -> None:
 
 # ---------------------------------------------------------------- a balance from another time
 
-deposits = topic("deposits", int)
+deposits = topic("deposits", int, partitions=2)
+KEY = "Ada Lovelace"  # of the second partition, which a second member gets
 
 
 class Teller(Actor[int]):
@@ -120,11 +121,19 @@ class Teller(Actor[int]):
 async def partition_comes_back(*, reads: bool = False) -> None:
     disk = {"Ada": 0}
     async with two_processes() as (shop, web):
-        for system in (shop, web):
-            await system.spawn(partial(Teller, disk, reads=reads), "teller")
-        for _ in range(3):
-            await shop.publish(deposits, 5)
-            await asyncio.sleep(2)
+
+        async def deposit() -> None:
+            await shop.publish(deposits, 5, key=KEY)
+            await asyncio.sleep(0.2)
+
+        await shop.spawn(partial(Teller, disk, reads=reads), "teller")
+        await deposit()
+        # For a moment another process has a teller, too, as in a deployment that is taken back.
+        other = await web.spawn(partial(Teller, disk, reads=reads), "teller")
+        await deposit()
+        await other.stop()
+        await asyncio.sleep(0.2)
+        await deposit()
     assert disk["Ada"] == 15, f"of three deposits of 5, {disk['Ada']} are left"
 
 
