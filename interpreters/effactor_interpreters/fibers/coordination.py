@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
     """The signals of one name: a queue that traces and errors call a signal."""
 
-    KIND = "signal"
+    KIND: ClassVar[str] = "signal"
 
 
 class Contents:

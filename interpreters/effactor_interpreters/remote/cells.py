@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable
 
+    from effactor.actors._behavior import Behavior
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.system.system import System
@@ -49,7 +50,7 @@ class RemoteCell(Cell):
         self.state = SUSPENDED  # for ever: nothing is handled here
         binding: Any = _RemoteBinding(self)
         self.ref: ActorRef[Any] = ActorRef(path, None, binding)
-        self.behavior = kind.__effactor_behavior__
+        self.behavior: Behavior = kind.__effactor_behavior__
         self._send: Final = send
         self._path: Final = path
         self._empty: Final = Cell(system, self.actor, None, path)

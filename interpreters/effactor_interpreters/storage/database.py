@@ -58,7 +58,7 @@ class Database:
     is_file = True
 
     def __init__(self, path: str) -> None:
-        self.path = os.path.realpath(path) if self.is_file else path
+        self.path: str = os.path.realpath(path) if self.is_file else path
         self.owner: Callable[[str], None] | None = None  # is told which run has new signals
         self._lock: sqlite3.Connection | None = None
         self._waiting: list[tuple[Callable[[Any], Any], bool, asyncio.Future[Any]]] = []

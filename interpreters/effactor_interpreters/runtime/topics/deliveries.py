@@ -171,7 +171,7 @@ class Tries:
 
     def __init__(self, member: Deliveries, before: int) -> None:
         self.member: Final = member
-        self.count = before
+        self.count: int = before
         self._last = ""  # the last error
         self._state = member.rules.pause.begin()
         self._began = member.system.loop.time()
