@@ -58,14 +58,14 @@ class Driver:
     def __init__(self, parts: Parts, run: str) -> None:
         self._system, self._journal, self._programs, self._performer = parts
         self._run = run
-        self.full_path = f"/{parts.system.name}/{run}"  # in the lines of `free_log`
+        self.full_path: str = f"/{parts.system.name}/{run}"  # in the lines of `free_log`
         self.machine: Machine | None = None
         self.call: tuple[str, str] | None = None  # its text and digest, once the run is read
         self.result: str | BaseException | None = None  # the encoded exit, or why there is none
         self.waiters: list[asyncio.Future[None]] = []  # are told of each change of these two
         self._woken = asyncio.Event()
         self._has_mail = False
-        self.is_safe = asyncio.Event()  # it has made progress, or only waits: it kills no process
+        self.is_safe: Final = asyncio.Event()  # it has made progress, or waits: it kills no process
         self._tasks: dict[str, asyncio.Task[str]] = {}
         self._withdrawn: dict[asyncio.Task[str], None] = {}
         self._finished: list[tuple[float, str, Request]] = []

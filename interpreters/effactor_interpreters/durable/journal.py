@@ -75,7 +75,8 @@ class Journal:
     """The runs of one file. Each method is one transaction, except `prune`."""
 
     def __init__(self, database: Database, clock: Callable[[], datetime]) -> None:
-        self.database, self._clock = database, clock
+        self.database: Database = database
+        self._clock = clock
 
     def now(self) -> float:
         """Return the seconds since 1970."""

@@ -96,6 +96,8 @@ class Machine(Contents):
     Its methods raise `RunStuck`; the program cannot catch that.
     """
 
+    seed: str
+
     def __init__(
         self,
         run: str,
@@ -105,10 +107,11 @@ class Machine(Contents):
     ) -> None:
         """Replay *events*. *log* performs the operation `Log`; None drops it."""
         super().__init__()
-        self.run, self.log, self._programs, self._values = run, log, programs, programs.values
+        self._run, self._programs, self._values = run, programs, programs.values
+        self.log: Callable[[Any], None] | None = log
         self.new: dict[str, Request] = {}  # steps that the driver has yet to start, by key
         self.withdrawn: list[str] = []  # steps that it has started, and is to cancel
-        self.position = 1  # the number of events so far
+        self.position: int = 1  # the number of events so far
         self._open: defaultdict[str, dict[str, Request]] = defaultdict(dict)  # by name, and key
         self._counts: Counter[str] = Counter()
         self._timers: list[tuple[float, int, str]] = []  # a heap of due time, number and key
@@ -118,7 +121,7 @@ class Machine(Contents):
         if not events or events[0].kind != "start" or any(type(e.at) is not float for e in events):
             raise RunStuck(run, "its journal is damaged; restore the file, or cancel it by force")
         start, *rest = events
-        self.now = start.at
+        self._now = start.at
         try:
             self.seed, program = programs.decode(start.key, start.body)
         except ValueError as error:
@@ -137,7 +140,7 @@ class Machine(Contents):
 
     def feed(self, event: Event) -> None:
         """Let the program go on with the next event of its log."""
-        self.now, self.position = event.at, self.position + 1
+        self._now, self.position = event.at, self.position + 1
         self._guarded(self._take, event)
 
     def close(self) -> None:
@@ -154,7 +157,7 @@ class Machine(Contents):
             current_key.reset(token)
         if self._problem:
             self.close()
-            raise RunStuck(self.run, self._problem)
+            raise RunStuck(self._run, self._problem)
 
     # ------------------------------------------------------------ events
 
@@ -208,13 +211,13 @@ class Machine(Contents):
         elif kind is environment.Sleep:
             key = self._keep(f"timer {float(operation.seconds)} s @{self.position}", request)
             self._counts["timers"] += 1
-            due = self.now + operation.seconds
+            due = self._now + operation.seconds
             heapq.heappush(self._timers, (due, self._counts["timers"], key))
         elif kind is Signal:
             self._keep(f"signal {operation.name}", request)
             self._deliver(operation.name)
         elif kind is environment.Now:
-            request.answer(datetime.fromtimestamp(self.now, UTC))
+            request.answer(datetime.fromtimestamp(self._now, UTC))
         elif kind is environment.Random:
             request.answer((self._bits("random") >> 75) / 2**53)
         elif kind is environment.Uuid:
@@ -259,8 +262,8 @@ class Machine(Contents):
 
     @override
     def of(self, handle: Handle) -> Any:
-        user = self._programs.users.setdefault(handle, self.run)
-        if user != self.run:
+        user = self._programs.users.setdefault(handle, self._run)
+        if user != self._run:
             self._problem = (
                 f"it uses {handle.describe()}, as the run {quoted(user)} does, but runs cannot "
                 "share one; create it inside the program, or use an actor"

@@ -50,7 +50,7 @@ class Iteration:
     def leave(self) -> None:
         """Do nothing: the owner of the iterable may continue with it."""
 
-    taken = staticmethod(unacknowledged)
+    taken: Any = staticmethod(unacknowledged)
 
 
 @final
@@ -171,7 +171,7 @@ class Reader:
         """Leave the loop over the iterable, and wait until its finalisers have run."""
         await cancelled(self._task)
 
-    taken = staticmethod(unacknowledged)
+    taken: Any = staticmethod(unacknowledged)
 
 
 async def cancelled(task: Task[None] | None) -> None:
