@@ -72,7 +72,10 @@ def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kin
         if kind == "group":
             assert until(lines, "ready") == []
             publish(server.url, 1, 2, 3)
-        first = until(lines, "begins 2")
+        # A mailbox has its last message only when the worker is ready, which may be later.
+        first = [] if kind == "group" else until(lines, "ready")
+        if not any(line.startswith("begins 2") for line in first):
+            first += until(lines, "begins 2")
     with worker(server.url, kind, "second") as lines:
         second = until(lines, "ends 3")
     assert [line.split()[:2] for line in first] == [["begins", "1"], ["ends", "1"], ["begins", "2"]]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import deque
+from functools import cached_property
 from hashlib import sha1
 from importlib import import_module
 from itertools import islice
@@ -111,9 +112,14 @@ class RedisModel:
                     client.changed.set()
 
     def _run(self, number: bytes, _: bytes, *arguments: bytes) -> Any:
-        table: Any = self._lua.table_from
         if number not in self._scripts:
             raise CommandFailed("NOSCRIPT No matching script. Please use EVAL.")
+        return _from_lua(self._scripts[number](*self._libraries, self._lua.table_from(arguments)))
+
+    @cached_property
+    def _libraries(self) -> tuple[Any, ...]:
+        """What Redis gives a script. Made once: lupa can confuse functions that Lua has freed."""
+        table: Any = self._lua.table_from
 
         def to_lua(value: Any) -> Any:
             several: Any = value
@@ -141,7 +147,7 @@ class RedisModel:
         )
         cjson = table({b"decode": decode, b"encode": encode})
         cmsgpack = table({b"unpack": decode, b"pack": encode})  # only the script reads this
-        return _from_lua(self._scripts[number](redis, cjson, cmsgpack, table(arguments)))
+        return redis, cjson, cmsgpack
 
 
 def _to_bytes(value: Any) -> bytes:
