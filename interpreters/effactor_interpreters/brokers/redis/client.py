@@ -117,7 +117,8 @@ class RedisClient:
     async def receive(self) -> Any:
         """Return the next reply."""
         try:
-            return await self._connection.read_response()
+            # Only `close` ends it: redis-py would begin a shutdown of TLS that nobody waits for.
+            return await self._connection.read_response(disconnect_on_error=False)
         except self._errors.ResponseError as error:
             return CommandFailed(str(error))
         except self._errors.RedisError as error:
