@@ -14,6 +14,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.actors._virtual import RegistryStore
+from effactor_interpreters.storage.database import is_locked
 
 if TYPE_CHECKING:
     import os
@@ -46,7 +47,7 @@ class SQLiteRegistryStore(RegistryStore):
     After `put` and `delete` have returned, a crash of the process does not undo them. Several
     processes can use the same file. While another process has locked the file, `put` and `delete`
     return at once, and the changes are written later. All work runs in worker threads, with one
-    connection. A simulation has no threads; use a `MemoryRegistryStore` there.
+    connection. In a simulation, use a `MemoryRegistryStore`.
 
     Args:
         path: The file; it is created if it does not exist.
@@ -96,7 +97,7 @@ class SQLiteRegistryStore(RegistryStore):
             try:
                 self._write()
             except sqlite3.OperationalError as error:
-                if not _is_locked(error):
+                if not is_locked(error):
                     raise
                 self._catches_up = True
                 Thread(target=self._catch_up, daemon=True).start()
@@ -166,11 +167,6 @@ def _patiently(action: Callable[[], A], seconds: float = _PATIENCE) -> A:
         try:
             return action()
         except sqlite3.OperationalError as error:
-            if not _is_locked(error) or monotonic() >= deadline:
+            if not is_locked(error) or monotonic() >= deadline:
                 raise
         sleep(0.01)
-
-
-def _is_locked(error: sqlite3.OperationalError) -> bool:
-    code: int = getattr(error, "sqlite_errorcode", 0)  # the module raises some without
-    return code & 0xFF == sqlite3.SQLITE_BUSY  # the upper bits say why
