@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis redis-server chromium lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis redis-server chromium kafka lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -33,6 +33,7 @@ help:
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
+	@echo "make kafka   get Apache Kafka for the tests, through Maven"
 	@echo "make durations  measure again which tests are quick"
 	@echo "make coverage  run all tests, and print which lines were run"
 	@echo "make lint    check style, formatting, the import rules and the budgets of lines"
@@ -79,7 +80,7 @@ CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing \
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)
 
-test-all: $(EVERYTHING) redis-server chromium
+test-all: $(EVERYTHING) redis-server chromium kafka
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
@@ -116,7 +117,7 @@ test-versions: $(VERSIONS:%=.venv-%/pyvenv.cfg)
 
 # `coverage run -m pytest`, not `pytest --cov`: the plugins of pytest may import
 # effactor before a plugin for coverage starts to measure. It takes about twice as long.
-coverage: $(EVERYTHING) redis-server chromium
+coverage: $(EVERYTHING) redis-server chromium kafka
 	coverage erase
 	coverage run -m $(PYTEST) $(ALL_PATHS) $(PYTEST_ARGS)
 	coverage combine --quiet
@@ -130,13 +131,27 @@ demo: $(USER_READY)
 demo-redis: $(USER_READY) redis-server
 	@python docs/examples/checkout/demo_redis.py payment
 
-# Debian's packages; a program that is there already will do.
+# $(call install,PROGRAM,PACKAGE): Debian's package; a program that is there already will do.
+install = command -v $(1) >/dev/null || { \
+	[ "$$(id -u)" = 0 ] || root=sudo; \
+	$$root apt-get update -qq && \
+	$$root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends $(2); }
+
 redis-server chromium:
-	@command -v $@ >/dev/null || { \
-		[ "$$(id -u)" = 0 ] || root=sudo; \
-		$$root apt-get update -qq && \
-		$$root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes \
-			--no-install-recommends $@; }
+	@$(call install,$@,$@)
+
+# Apache Kafka's own jars, which need Java 17 or later. They are in .venv whatever VENV is:
+# tests/support/kafka_node.py looks for them there.
+KAFKA := .venv/share/kafka
+kafka: $(KAFKA)/.ready
+	@$(call install,java,default-jre-headless)
+
+$(KAFKA)/.ready: tests/support/kafka.pom.xml
+	@$(call install,mvn,maven)
+	rm -rf $(@D)
+	mvn --quiet --batch-mode --strict-checksums --file $< -DoutputDirectory="$(CURDIR)/$(@D)" \
+		org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+	@touch $@
 
 lint: $(call groups,lint)
 	ruff check

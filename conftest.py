@@ -56,7 +56,15 @@ if TYPE_CHECKING:
 
 # Shared fixtures, and the choice of the quick tests. Named here, because a second conftest.py
 # would be a second module of that name for mypy.
-pytest_plugins = ["worlds", "common", "redis_servers", "plugin_sessions", "pytester", "tiers"]
+pytest_plugins = [
+    "worlds",
+    "common",
+    "redis_servers",
+    "kafka_servers",
+    "plugin_sessions",
+    "pytester",
+    "tiers",
+]
 
 os.environ.pop("COLUMNS", None)  # reports are as wide as it says
 

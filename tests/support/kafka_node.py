@@ -1,0 +1,148 @@
+"""One node of Apache Kafka on the loopback interface, from the jars that `make kafka` gets.
+
+It needs only the standard library, because the demo and the benchmarks use it, too:
+
+    python tests/support/kafka_node.py COMMAND...
+
+runs a command with EFFACTOR_BROKER=kafka://HOST:PORT, and ends the node after it.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Generator, Mapping
+
+JARS: Final = Path(__file__).parents[2] / ".venv" / "share" / "kafka"
+USER: Final = "tester"
+PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run
+
+_JAVA: Final = (
+    *("java", "-cp", f"{JARS}/*", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData"),
+    "-XX:TieredStopAtLevel=1",  # the optimising compiler costs more than it saves in a short life
+    "-Djava.net.preferIPv4Stack=true",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",  # says that it has started
+)
+_SETTINGS: Final = {
+    "process.roles": "broker,controller",
+    "node.id": 1,
+    "controller.listener.names": "CONTROLLER",
+    "inter.broker.listener.name": "PLAIN",
+    "listener.security.protocol.map": "PLAIN:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "listener.name.sasl.sasl.enabled.mechanisms": "PLAIN",
+    "listener.name.sasl.plain.sasl.jaas.config": (
+        f'org.apache.kafka.common.security.plain.PlainLoginModule required user_{USER}="{PASSWORD}";'
+    ),
+    "auto.create.topics.enable": "false",  # as in most clusters; it would hide a missing creation
+    "offsets.topic.num.partitions": 1,
+    "offsets.topic.replication.factor": 1,
+    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": 250,
+    "group.initial.rebalance.delay.ms": 0,
+    "group.min.session.timeout.ms": 500,
+    "log.cleaner.dedupe.buffer.size": 4 << 20,
+    "log.cleaner.backoff.ms": 500,
+    "log.index.size.max.bytes": 1 << 18,
+}
+
+
+class KafkaAddress:
+    """Where a server listens. `address` is HOST:PORT, and `url` is that for EFFACTOR_BROKER."""
+
+    def __init__(self, address: str) -> None:
+        self.address: Final = address
+        self.url: Final = f"kafka://{address}"
+
+
+class KafkaNode(KafkaAddress):
+    """A broker that is its own controller. At `sasl_address` it wants `USER` and `PASSWORD`."""
+
+    def __init__(self, folder: Path, settings: Mapping[str, object] | None = None) -> None:
+        if not any(JARS.glob("kafka_*.jar")):
+            raise FileNotFoundError(f"Kafka's jars are not in {JARS}: run `make kafka`")
+        with ExitStack() as stack:
+            free = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
+            plain, sasl, controller = (f"127.0.0.1:{each.getsockname()[1]}" for each in free)
+        super().__init__(plain)
+        self.sasl_address: Final = sasl
+        self.log: Final = folder / "kafka.log"
+        self.is_up = False
+        self._file = folder / "kafka.properties"
+        own = {
+            "listeners": f"PLAIN://{plain},SASL://{sasl},CONTROLLER://{controller}",
+            "controller.quorum.voters": f"1@{controller}",
+            "log.dirs": folder / "data",
+        }
+        all_ = {**_SETTINGS, **own, **(settings or {})}
+        self._file.write_text("".join(f"{k}={v}\n" for k, v in all_.items()), encoding="utf-8")
+        formatting = ("kafka.tools.StorageTool", "format", "-t", "effactor-tests-cluster")
+        subprocess.run([*_JAVA, *formatting, "-c", self._file], check=True, stdout=subprocess.PIPE)
+        self.start()
+
+    def start(self) -> None:
+        """Start it with the data that it had, and wait until it serves."""
+        with self.log.open("wb") as log:
+            self.process = subprocess.Popen(
+                [*_JAVA, "kafka.Kafka", self._file], stdout=log, stderr=log, start_new_session=True
+            )
+        # The pipe closes when this process ends, even by kill -9.
+        self._guard = subprocess.Popen(
+            ["/bin/sh", "-c", f"read _; kill -9 {self.process.pid}"],
+            stdin=subprocess.PIPE,
+            start_new_session=True,
+        )
+        self.is_up = True
+        end = monotonic() + 120
+        while "Kafka Server started" not in (said := self.log.read_text(encoding="utf-8")):
+            if self.process.poll() is not None or monotonic() > end:
+                self.stop()
+                raise RuntimeError(f"Kafka has not started:\n{said}")
+            sleep(0.05)
+
+    def stop(self) -> None:
+        """Kill it."""
+        self.is_up = False
+        self.process.kill()
+        self._guard.kill()
+        self._guard.communicate()
+        self.process.wait()
+
+    def pause(self) -> None:
+        """Let it keep its connections and answer nothing."""
+        self.process.send_signal(signal.SIGSTOP)
+
+    def resume(self) -> None:
+        """End the pause."""
+        self.process.send_signal(signal.SIGCONT)
+
+
+@contextmanager
+def any_kafka() -> Generator[KafkaAddress]:
+    """Use the server that EFFACTOR_TEST_KAFKA names as HOST:PORT, or else a new node."""
+    if address := os.environ.get("EFFACTOR_TEST_KAFKA"):
+        yield KafkaAddress(address)
+        return
+    with TemporaryDirectory(prefix="kafka") as folder:
+        node = KafkaNode(Path(folder))
+        try:
+            yield node
+        finally:
+            node.stop()
+
+
+if __name__ == "__main__":
+    with any_kafka() as server:
+        sys.exit(subprocess.call(sys.argv[1:], env={**os.environ, "EFFACTOR_BROKER": server.url}))
