@@ -42,7 +42,8 @@ _SETTINGS: Final = {
     "listener.security.protocol.map": "PLAIN:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
     "listener.name.sasl.sasl.enabled.mechanisms": "PLAIN",
     "listener.name.sasl.plain.sasl.jaas.config": (
-        f'org.apache.kafka.common.security.plain.PlainLoginModule required user_{USER}="{PASSWORD}";'
+        "org.apache.kafka.common.security.plain.PlainLoginModule required "
+        f'user_{USER}="{PASSWORD}";'
     ),
     "auto.create.topics.enable": "false",  # as in most clusters; it would hide a missing creation
     "offsets.topic.num.partitions": 1,
@@ -53,6 +54,8 @@ _SETTINGS: Final = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": 250,
     "group.initial.rebalance.delay.ms": 0,
     "group.min.session.timeout.ms": 500,
+    "broker.heartbeat.interval.ms": 500,
+    "broker.session.timeout.ms": 5000,  # a node that was killed is accepted again after this time
     "log.cleaner.dedupe.buffer.size": 4 << 20,
     "log.cleaner.backoff.ms": 500,
     "log.index.size.max.bytes": 1 << 18,
