@@ -15,10 +15,9 @@ from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
 from effactor.programs._typevars import R, V
-from effactor.stream_agents._replies import Envelope
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
-from effactor.topics._codecs import Encoded
+from effactor.topics._codecs import Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
@@ -38,9 +37,6 @@ Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
 
 _AT_ONCE: Final = 100
 """How many asks of `map` and `join` wait for replies at the same time."""
-
-_SEEN_FOR: Final = 5.0
-"""Seconds for which a worker in another process is taken to be there still."""
 
 _IN_NO_WORKER: Final = "does not run in any worker; write await app.start()"
 
@@ -76,7 +72,6 @@ class StreamAgent(Generic[V, R]):
         self.concurrency: Final = concurrency
         self.rules: Final = rules  # for its subscriptions
         self.running: int = 0  # how many instances run in this process
-        self._seen = -_SEEN_FOR  # when another process was last known to run it
         self.sinks: Final = [self._sink(sink) for sink in sinks]
         if not instances.yields(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
@@ -111,13 +106,13 @@ class StreamAgent(Generic[V, R]):
         Args:
             value: The event.
             key: Key of the event. Events with the same key stay in order.
-            partition: Number of the partition, instead of a key.
+            partition: Number of the partition; None lets the key choose it.
 
         Raises:
             ActorStopped: If no worker runs the agent.
             TypeError: If the event has the wrong type, or the key is neither a string nor an
                 integer.
-            ValueError: If there is no such partition, or the key belongs to another one.
+            ValueError: If there is no such partition.
         """
         return self._send(value, key, partition)
 
@@ -176,8 +171,6 @@ class StreamAgent(Generic[V, R]):
         await self._send(value, key, partition)
 
     async def _send(self, message: Any, key: Key | None, partition: int | None) -> None:
-        if not self.running:
-            await self._look_elsewhere(message)
         system = self.topic.app.connected().system
         waits = self._publish(system, message, key, partition)
         if waits is not None:
@@ -194,19 +187,7 @@ class StreamAgent(Generic[V, R]):
         key = topic.key_of(value, key, partition)
         # As `system.publish` does, in less time.
         system.told += 1
-        return system.topics.broker.publish(topic.parts[0], message, key, None)
-
-    async def _look_elsewhere(self, value: Any) -> None:
-        """Make sure that another process runs the agent, if only a server knows."""
-        here, topic = self.topic.app.connected(), self.topic.name
-        broker, now = here.system.topics.broker, here.system.loop.time()
-        if broker.members(topic, self.group) is not None or now < self._seen + _SEEN_FOR:
-            return
-        if any(instance.agent is self for instance in here.instances):
-            return  # which begin soon
-        if not await broker.count_members(topic, self.group):
-            raise ActorStopped(self.name, value, _IN_NO_WORKER)
-        self._seen = now
+        return system.topics.broker.publish(topic.parts[0], message, key, None, partition)
 
     def reached(self, value: Any) -> AppTopic[V]:
         """Return the topic that it reads.
@@ -239,8 +220,6 @@ class StreamAgent(Generic[V, R]):
     ) -> R:
         """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
         waiting_time("ask", timeout)
-        if not self.running:
-            await self._look_elsewhere(value)
         here = self.topic.app.connected()
         send = partial(self._publish, here.system, key=key, partition=partition)
         seconds = self.topic.app.ask_timeout if timeout is None else timeout

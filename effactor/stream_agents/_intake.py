@@ -39,9 +39,8 @@ from uuid import uuid4
 from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes
-from effactor.stream_agents._replies import Envelope
-from effactor.topics._broker import TEMPORARY, Output, Resent
-from effactor.topics._codecs import Encoded
+from effactor.topics._broker import Output, Resent
+from effactor.topics._codecs import Encoded, Envelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
@@ -203,7 +202,8 @@ class Intake:
     ) -> None:
         """Join the group."""
         self.topic: Final = topic
-        self.group: Final = group or f"{TEMPORARY}{topic.app.id}-{uuid4().hex}"
+        self.group: Final = group or f"{topic.app.id}-{uuid4().hex}"
+        self.shared: Final = group  # None if the group is temporary
         self.concurrency: Final = concurrency
         self.system: Final = topic.app.connected().system
         self.is_over: bool = False
@@ -230,7 +230,10 @@ class Intake:
         self.rules: Final = rules
         subscriptions = [Subscription(e, self.group, lease=lease, **rules) for e in topic.parts]
         self.system.topics.loops[self] = None
-        self._members = [self.system.topics.join(each, self._wake) for each in subscriptions]
+        self._members = [
+            self.system.topics.join(each, self._wake, temporary=self._ends)
+            for each in subscriptions
+        ]
 
     # ------------------------------------------------------------ taking events
 
@@ -321,7 +324,7 @@ class Intake:
         value = message.value
         try:
             if type(value) is Encoded:
-                value = self.system.topics.decode_with(self.topic.codec, value)
+                value = self.system.topics.decode(member.rules.topics, value)
             self.topic.plain.key_of(value)
             return (value,)
         except (TypeError, Undecodable) as error:
@@ -385,7 +388,13 @@ class Intake:
                 self._reading = None  # another member gets the others, if there are some
 
     def publish(
-        self, topic: Topic[Any], message: Any, key: Key | None = None, *, event: int
+        self,
+        topic: Topic[Any],
+        message: Any,
+        key: Key | None = None,
+        partition: int | None = None,
+        *,
+        event: int,
     ) -> Awaitable[None] | None:
         """Publish a message when the event of this number is acknowledged: both, or neither.
 
@@ -397,8 +406,8 @@ class Intake:
         key = topic.key_of(message, key)
         broker = self.system.topics.broker
         if event <= self.handled:
-            return broker.publish(topic, message, key, None)
-        self._outputs.append((event, Output(broker.prepare(topic, message, key), lambda: None)))
+            return broker.publish(topic, message, key, None, partition)
+        self._outputs.append((event, Output(broker.prepare(topic, message, key, partition))))
         return None
 
     def check(self) -> None:
@@ -461,7 +470,7 @@ class Intake:
         self.acknowledge(self.handled, at_once=True)
         self.system.topics.loops.pop(self, None)
         for member in self._members:
-            member.leave(ends=self._ends)
+            member.leave()
         for other in (self.previous, self.next):
             if other is not None:
                 other.leave()

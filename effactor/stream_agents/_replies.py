@@ -13,15 +13,13 @@ reason for the missing reply. An event without a reply needs no envelope.
 from __future__ import annotations
 
 import json
-from collections import Counter
-from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
 from effactor._quoting import error_text, quoted
 from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
-from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._codecs import Codec, Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
 
@@ -32,26 +30,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
 
 
-@final
-@dataclass(frozen=True, slots=True)
-class Envelope:
-    """An event that expects a reply, or a reply.
-
-    Attributes:
-        value: The event, or the agent's reply. It may be `Encoded`.
-        correlation_id: The id of the request, which the reply repeats.
-        reply_to: Name of the topic for the reply; "" for none.
-        error: The exception of the agent, or None.
-        dropped: The reason for a missing reply, or "".
-    """
-
-    value: Any = field(compare=False)
-    correlation_id: str = ""
-    reply_to: str = ""
-    error: Exception | None = field(default=None, compare=False)
-    dropped: str = ""
-
-
 def enveloping(codec: Codec) -> Codec:
     """Return a codec that also supports envelopes with the types of *codec*."""
     encode = partial(_plain, codec)
@@ -59,7 +37,7 @@ def enveloping(codec: Codec) -> Codec:
 
 
 def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
-    name, data = codec.encode(envelope.value)
+    name, data, _ = codec.encode(envelope.value)
     return {
         "type": name,
         "value": json.loads(data),
@@ -67,18 +45,19 @@ def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
         "correlation_id": envelope.correlation_id,
         "error": None if envelope.error is None else error_text(envelope.error),
         "dropped": envelope.dropped,
+        "source": envelope.source,
     }
 
 
 def _envelope(plain: dict[str, Any]) -> Envelope:
     # null is the same as nothing, for systems that write it.
-    texts = [plain.get(name) or "" for name in ("correlation_id", "reply_to", "dropped")]
+    texts = [plain.get(name) or "" for name in ("correlation_id", "reply_to", "dropped", "source")]
     if not all(isinstance(text, str) for text in (plain["type"], *texts)):
-        raise TypeError("type, correlation_id, reply_to and dropped must be strings")
-    correlation_id, reply_to, dropped = texts
+        raise TypeError("type, correlation_id, reply_to, dropped and source must be strings")
+    correlation_id, reply_to, dropped, source = texts
     value = Encoded(plain["type"], json.dumps(plain["value"]).encode())
     failure = None if plain.get("error") is None else RuntimeError(plain["error"])
-    return Envelope(value, correlation_id, reply_to, failure, dropped)
+    return Envelope(value, correlation_id, reply_to, failure, dropped, source)
 
 
 _CODEC: Final = enveloping(Codec())
@@ -93,11 +72,11 @@ class Replies:
         self._system = system
         self._partitions = partitions
         self._own = f"{app}-replies-{uuid4().hex}"
-        self._listened: Counter[str] = Counter([self._own])
+        self._listened: set[str] = set()
         self._waiting: dict[str, tuple[str, Any, Future[Envelope]]] = {}  # by correlation id
         self.sending: Final[set[Task[None]]] = set()
         self._broker = system.topics.broker
-        self._detach = self._broker.attach(self), self._broker.listen(self._own)
+        self._detach = [self._broker.attach(self)]
 
     async def ask(
         self,
@@ -131,8 +110,10 @@ class Replies:
         future: Future[Envelope] = loop.create_future()
         # Before it is sent: the reply may be faster than we are.
         self._waiting[number] = agent, value, future
-        self._listened[name] += 1
-        forget = self._broker.listen(name)
+        if name not in self._listened:  # from now on: a server takes long to begin with it
+            topic: Topic[Any] = Topic(name, Envelope, None, self._partitions.get(name, 1), _CODEC)
+            self._detach.append(self._broker.listen(topic, temporary=name == self._own))
+            self._listened.add(name)
         timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
         try:
             waits = send(Envelope(value, number, name))
@@ -141,10 +122,7 @@ class Replies:
             return await future
         finally:
             timer.cancel()
-            forget()
             del self._waiting[number]
-            self._listened[name] -= 1
-            self._listened += Counter()  # which forgets those that are zero
 
     def send(self, name: str, reply: Envelope, codec: Codec) -> Task[None] | None:
         """Send a reply; return what is done when the broker has it, or None if it has it now.

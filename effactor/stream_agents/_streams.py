@@ -37,10 +37,11 @@ class Event(Generic[V]):
         key: Its key, or None.
         topic: Name of the topic.
         partition: Number of the partition.
-        offset: Number of the event in its partition, from 0.
+        offset: Number of the event in its partition. The numbers grow, and may have gaps.
+        headers: The headers that another program has given its Kafka record.
     """
 
-    __slots__ = ("_asks", "_number", "key", "offset", "partition", "topic", "value")
+    __slots__ = ("_asks", "_number", "headers", "key", "offset", "partition", "topic", "value")
 
     def __init__(self, intake: Intake, value: V) -> None:
         """Describe the event that was taken last."""
@@ -49,7 +50,8 @@ class Event(Generic[V]):
         self.key: Key | None = key
         self.topic: str = batch.topic
         self.partition: int = batch.partition
-        self.offset: int = batch.first + number
+        self.offset: int = batch.offset_of(number)
+        self.headers: dict[str, Any] = batch.headers_of(number)
         self._asks = intake.asks
         self._number = intake.taken
 
@@ -232,7 +234,7 @@ class StreamT(Stream[V_co]):
             )
         following = intake.next
         if following is None:
-            following = Intake(topic, intake.group, kept=intake.is_kept, rules=intake.rules)
+            following = Intake(topic, intake.shared, kept=intake.is_kept, rules=intake.rules)
             intake.next, following.previous, intake.is_kept = following, intake, True
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
             send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))

@@ -83,8 +83,10 @@ class Contents(Generic[V]):
         self._old.setdefault(key, self.entries.get(key))
         self._set(key, entry)
 
-    def settle(self, key: Key, entry: Entry[V] | None) -> None:
+    def settle(self, key: Key, entry: Entry[V] | None, is_stored: bool) -> None:  # noqa: FBT001
         """Learn that the broker has the entry that was sent, or has refused it."""
+        if is_stored and key in self._old:
+            self._old[key] = entry
         if key not in self._old or self.entries.get(key) is not entry:
             return  # a later one was sent
         old = self._old.pop(key)

@@ -263,7 +263,10 @@ class Tables:
     async def restore(self, system: System) -> None:
         """Read all tables from their changelogs, before the first event is handled."""
         broker = system.topics.broker
-        self._detach = [broker.attach(self), *map(broker.listen, self._stores)]
+        self._detach = [
+            broker.attach(self),
+            *(broker.listen(s.changelog) for s in self._stores.values()),
+        ]
         for store in self._stores.values():
             await store.restore(system)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from inspect import get_annotations
-from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Generic, final
 
 from typing_extensions import TypeVar, dataclass_transform, override
@@ -13,13 +12,14 @@ from typing_extensions import TypeVar, dataclass_transform, override
 from effactor._arguments import count as whole_number
 from effactor._quoting import quoted
 from effactor._type_hints import named
-from effactor.stream_agents._replies import Envelope, enveloping
+from effactor.stream_agents._replies import enveloping
 from effactor.stream_agents._streams import StreamT
-from effactor.topics._codecs import Codec
+from effactor.topics._codecs import Codec, Envelope
 from effactor.topics._topic import Key, Topic, topic
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterable, Iterator
+    from collections.abc import Awaitable, Iterable
 
     from effactor.stream_agents._app import App
     from effactor.stream_agents._intake import Intake
@@ -147,33 +147,13 @@ class AppTopic(Generic[V]):
         vars(self).pop("parts", None)  # which somebody may have used before
 
     def key_of(self, value: Any, key: Key | None, partition: int | None = None) -> Key | None:
-        """Return the key of a message, which goes to a partition if one is given.
-
-        Raises:
-            TypeError: If the message is none of this topic, or the key has another type.
-            ValueError: If there is no such partition, or the key goes to another one.
-        """
+        """Check a message, its key and its partition, and return the key."""
         if partition is not None:
-            key = self._key_for(key, partition)
-        elif self._key_type is not None and not isinstance(key, self._key_type | None):
+            whole_number(f"topic {self.name!r}", "partition", partition, least=0)
+        if self._key_type is not None and not isinstance(key, self._key_type | None):
             what = f"keys of {named(self._key_type)}"
             raise TypeError(f"topic {self.name!r} must have {what}, got {quoted(key)}")
         return self.plain.key_of(value, key)
-
-    def _key_for(self, key: Key | None, partition: int) -> Key | None:
-        main = self.parts[0]
-        if partition not in range(main.partitions):
-            last = main.partitions - 1
-            raise ValueError(f"topic {self.name!r} has partitions 0 to {last}, got {partition!r}")
-        if key is None:
-            keys: Iterator[Key] = map(self._key_type or int, count())
-            return next(each for each in keys if main.partition_of(each) == partition)
-        if main.partition_of(key) != partition:
-            raise ValueError(
-                f"topic {self.name!r}: the key {quoted(key)} belongs to partition "
-                f"{main.partition_of(key)}, not {partition}; leave out key or partition"
-            )
-        return key
 
     async def send(self, *, value: V, key: Key | None = None, partition: int | None = None) -> None:
         """Publish a message to the first topic, and wait until the broker has stored it.
@@ -181,15 +161,21 @@ class AppTopic(Generic[V]):
         Args:
             value: The message.
             key: Key of the message. Messages with the same key stay in order.
-            partition: Number of the partition, instead of a key.
+            partition: Number of the partition; None lets the key choose it.
 
         Raises:
             TypeError: If the message has the wrong type, or the key is neither a string nor an
                 integer.
-            ValueError: If there is no such partition, or the key belongs to another one.
+            ValueError: If there is no such partition.
         """
         key = self.key_of(value, key, partition)
-        await self.app.connected().system.public.publish(self.parts[0], value, key=key)
+        system = self.app.connected().system
+        waits = system.topics.broker.publish(self.parts[0], value, key, None, partition)
+        system.told += 1
+        if waits is not None:
+            await waits
+        elif system.told >= MANY_TOLD:
+            await system.let_others_run()
 
     def give(self, intake: Intake, event: int, value: V) -> Awaitable[None] | None:
         """Publish what an agent has yielded for an event, as `Intake.publish` does."""

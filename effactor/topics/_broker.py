@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
 
-from effactor.topics._codecs import Encoded
+from effactor.topics._codecs import Encoded, Envelope
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 M_co = TypeVar("M_co", covariant=True)
 
-MALFORMED: Final = Encoded("", b"")
+MALFORMED: Final = Encoded("?", b"")
 """Stands in a `Batch` for an entry at a server that is no message. It becomes a dead letter."""
 
 
@@ -70,10 +70,11 @@ class Batch(NamedTuple):
         topic: Name of the topic.
         partition: Number of the partition, from 0.
         first: Number of the first message in its partition, from 0.
-        messages: The messages, each with its key or None. They may be `Encoded` or `Resent`.
+        messages: The messages, each with its key or None. They may be `Encoded`, `Resent`,
+            or an `Envelope` if that is among the classes of the topic.
         tries: How often the first message was tried before.
         lease: Number of the member's lease.
-        ids: Numbers for the ids of the messages, if a broker may reuse offsets.
+        ids: Numbers for the ids of the messages, if offsets may be reused or have gaps.
     """
 
     topic: str
@@ -91,8 +92,18 @@ class Batch(NamedTuple):
 
     def place_of(self, number: int) -> str:
         """Return the id of a message; for a dead letter that was sent again, a new, greater one."""
-        last = self.ids[number] if self.ids else self.first + number
-        return f"{self.topic}/{self.partition}/{last}"
+        return f"{self.topic}/{self.partition}/{self.offset_of(number)}"
+
+    def offset_of(self, number: int) -> int:
+        """Return the last part of `place_of`. It grows within a partition, and may have gaps."""
+        return self.ids[number] if self.ids else self.first + number
+
+    def headers_of(self, number: int) -> dict[str, Any]:
+        """Return the headers that another program has given a message."""
+        message = self.messages[number][0]
+        message = message.message if type(message) is Resent else message
+        message = message.value if type(message) is Envelope else message
+        return dict(message.headers) if type(message) is Encoded else {}
 
 
 @final
@@ -101,15 +112,12 @@ class Output(NamedTuple):
 
     Attributes:
         publication: The result of `Broker.prepare`.
-        done: Called when the message is published, or can no longer be published.
+        done: Called once: with True when the message is stored, or with False when it can no
+            longer be. The listeners of this process may or may not receive it, too.
     """
 
     publication: Any
-    done: Callable[..., object]
-
-
-TEMPORARY: Final = "~"
-"""Begins the name of a group that a server removes when the processes of its members are gone."""
+    done: Callable[[bool], object] = bool
 
 
 @final
@@ -170,6 +178,9 @@ class Member(Protocol):
     def take(self, *, ahead: bool = False) -> Batch | None:
         """Return the next messages for this member.
 
+        Before the first batch of a partition that this process has newly got, or got back, its
+        listeners have received every compact topic that they listen to, up to its end.
+
         Args:
             ahead: Whether the messages may follow others of the same partition that the member has
                 not acknowledged yet.
@@ -209,12 +220,8 @@ class Member(Protocol):
         """
         ...
 
-    def leave(self, *, ends: bool = False) -> None:
-        """Leave the group. Other members get the messages that were not acknowledged.
-
-        Args:
-            ends: Whether the group ends with its last member. Then its messages are deleted.
-        """
+    def leave(self) -> None:
+        """Leave the group. Other members get the messages that were not acknowledged."""
         ...
 
 
@@ -247,7 +254,12 @@ class Broker(ABC):
 
     @abstractmethod
     def publish(
-        self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
+        self,
+        topic: Topic[Any],
+        message: Any,
+        key: Key | None,
+        sender: Any,
+        partition: int | None = None,
     ) -> Awaitable[None] | None:
         """Publish a message.
 
@@ -256,20 +268,27 @@ class Broker(ABC):
             message: The message.
             key: Its key, or None.
             sender: The publisher, for `Listener.receive`.
+            partition: Number of the partition; None lets the broker choose it, by the key.
 
         Returns:
             None if the broker has the message; else an awaitable that ends when the broker has it.
             If the topic is compact, the listeners in this process have then received the message,
             too.
+
+        Raises:
+            Unencodable: If the message cannot be encoded.
+            ValueError: If there is no such partition. The awaitable may raise this, too.
         """
 
-    def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
+    def prepare(
+        self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+    ) -> Any:
         """Prepare a message to be published later, as part of an `Output`.
 
         Raises:
             Unencodable: If the message cannot be encoded.
         """
-        return topic, message, key
+        return topic, message, key, partition
 
     @abstractmethod
     def attach(self, listener: Listener) -> Callable[[], None]:
@@ -279,13 +298,16 @@ class Broker(ABC):
             A function that ends this.
         """
 
-    def listen(self, name: str) -> Callable[[], None]:
+    def listen(self, topic: Topic[Any] | None, *, temporary: bool = False) -> Callable[[], None]:
         """Start to receive the messages of a topic. The returned function ends this.
 
         Args:
-            name: Name of the topic; "" for all topics.
+            topic: The topic; None for all topics, which a broker may refuse.
+            temporary: Whether the topic is new and only for this listener, as for the replies to a
+                process. A broker that keeps topics creates it before it publishes anything else,
+                reads it from its start, and deletes it at the end.
         """
-        del name  # a broker in memory asks the listeners
+        del topic, temporary  # a broker in memory asks the listeners
         return _nothing
 
     async def start(self) -> None:  # noqa: B027 - a broker in memory has none
@@ -299,7 +321,9 @@ class Broker(ABC):
         """Wait until the server has all messages, after the shutdown of a system."""
 
     @abstractmethod
-    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> Member:
         """Join the consumer group of a subscription.
 
         A group gets the messages that are published after its first member has joined.
@@ -307,6 +331,7 @@ class Broker(ABC):
         Args:
             subscription: The topic, the group and the lease.
             wake: Called when there may be a message, after `take` has returned None.
+            temporary: Whether the group has only this member. It begins now and ends with it.
 
         Returns:
             The new member.
@@ -319,10 +344,6 @@ class Broker(ABC):
         """Return the number of members of a consumer group; None if only the server knows."""
         del topic, group
         return None
-
-    async def count_members(self, topic: str, group: str) -> int:
-        """Return the number of members of a consumer group in all processes."""
-        return sum(each.members for each in await self.groups(topic) if each.name == group)
 
     def begin(self, subscription: Subscription[Any]) -> None:
         """Keep messages for the group of a subscription from now on, without joining it."""
@@ -385,6 +406,11 @@ def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
     """Return the error for a topic that others use with another number of partitions."""
     what = f"topic {topic.name!r} has {known} partitions, not {topic.partitions}"
     return ValueError(f"{what}; use the same number everywhere")
+
+
+def no_partition(topic: Topic[Any], partition: int, known: int) -> ValueError:
+    """Return the error for a partition that a topic does not have."""
+    return ValueError(f"topic {topic.name!r} has partitions 0 to {known - 1}, got {partition!r}")
 
 
 def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capacity: int) -> None:

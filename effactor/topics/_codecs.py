@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import typing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cached_property
@@ -26,7 +26,7 @@ from effactor.errors import Undecodable, Unencodable
 from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
 T = TypeVar("T")
 Plain = TypeVar("Plain")
@@ -125,12 +125,37 @@ class Encoded(NamedTuple):
     """An encoded message.
 
     Attributes:
-        type_name: The name of its type.
-        data: The message in JSON.
+        type_name: The name of its type. It is empty if another program has written the message,
+            which then has the type of its topic.
+        data: The message in JSON. Without a name, text and bytes are as they are.
+        headers: The names and values of the headers that another program has given it.
     """
 
     type_name: str
     data: bytes
+    headers: Sequence[tuple[str, Any]] = ()
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Envelope:
+    """An event that expects a reply or was forwarded, or a reply.
+
+    Attributes:
+        value: The event, or the agent's reply. It may be `Encoded`.
+        correlation_id: The id of the request, which the reply repeats.
+        reply_to: Name of the topic for the reply; "" for none.
+        error: The exception of the agent, or None.
+        dropped: The reason for a missing reply, or "".
+        source: Which partition of which topic has forwarded the event, or "".
+    """
+
+    value: Any = field(compare=False)
+    correlation_id: str = ""
+    reply_to: str = ""
+    error: Exception | None = field(default=None, compare=False)
+    dropped: str = ""
+    source: str = ""
 
 
 class _Form(NamedTuple):
@@ -239,6 +264,7 @@ class Codec:
 
         A class may have moved to another module since the message was encoded, if no other declared
         class has its name. Unknown fields are ignored, and missing ones get their defaults.
+        A message without the name of a type is plain JSON.
 
         The time is proportional to the size of the message, with one exception: an attacker can
         make sets of numbers or UUIDs, and dicts with such keys, slow by equal hashes.
@@ -250,17 +276,31 @@ class Codec:
         read = self._readers.get(name) or self._moved.get(name.partition(":")[2])
         if read is None:
             names = quoted([form.name for form in self._forms])
-            raise Undecodable(*encoded, f"the codec has no type with this name, only {names}")
+            raise Undecodable(*encoded[:2], f"the codec has no type with this name, only {names}")
         try:
             return read(encoded.data)
         except MemoryError:  # no fault of the message
             raise
         except Exception as error:
-            raise Undecodable(*encoded, error_text(error)) from error
+            raise Undecodable(*encoded[:2], error_text(error)) from error
+
+    def named_as(self, encoded: Encoded, cls: type[Any]) -> Encoded:
+        """Give a message the name of a class, unless it names a subclass or is an envelope.
+
+        :meta private:
+        """
+        is_its = issubclass(self._classes.get(encoded.type_name, object), (cls, Envelope))
+        form = None if is_its else self._writers.get(cls)
+        return encoded if form is None else Encoded(form[0], encoded.data)
+
+    @cached_property
+    def _classes(self) -> dict[str, Any]:
+        return {form.name: form.cls for form in (*_UNDECLARED, *self._forms)}
 
     @cached_property
     def _readers(self) -> dict[str, Callable[[bytes], Any]]:
-        return {form.name: self._reader(form) for form in (*_UNDECLARED, *self._forms)}
+        forms = (_Form(Any, ""), *_UNDECLARED, *self._forms)
+        return {form.name: self._reader(form) for form in forms}
 
     @cached_property
     def _moved(self) -> dict[str, Callable[[bytes], Any]]:
@@ -329,7 +369,7 @@ class Codec:
 def renamed(codec: Codec, encoded: Encoded, renames: Mapping[str, type[Any]]) -> Encoded:
     """Replace a former name of a type that the codec declares by its present name."""
     cls = renames.get(encoded.type_name.replace(":", "."))
-    names = {form.name: form.cls for form in codec._forms}  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+    names = codec._classes  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
     present = [name for name in names if names[name] is cls and encoded.type_name not in names]
     return Encoded(present[-1], encoded.data) if present else encoded
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args, overload
 from zlib import crc32
 
@@ -13,9 +14,10 @@ from effactor._arguments import check_callable, check_choice, check_type, count,
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.actors._annotations import message_types
+from effactor.errors import Undecodable as UndecodableError
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
-from effactor.topics._codecs import Codec
+from effactor.topics._codecs import Codec, Encoded, Envelope
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable
@@ -44,6 +46,9 @@ class Topic(Generic[Published]):
             order.
         codec: The codec for other processes.
         compact: Whether the broker keeps the last message of each key.
+        external: Whether it is treated as a topic that other programs use, like those of an `App`.
+            Its messages are encoded also in memory. If it has one type, they are decoded by their
+            fields. If it exists, it keeps its number of partitions.
     """
 
     name: str
@@ -52,7 +57,9 @@ class Topic(Generic[Published]):
     partitions: int
     codec: Codec
     compact: bool = False
+    external: bool = field(default=False, repr=False)
     classes: tuple[type[Any], ...] = field(init=False, repr=False, compare=False)
+    _only: type[Any] = field(init=False, repr=False, compare=False)  # `object` if it has several
 
     def __post_init__(self) -> None:
         """Check the fields."""
@@ -64,6 +71,8 @@ class Topic(Generic[Published]):
         where = f"topic {self.name!r}"
         classes = tuple(message_types(where, self.type))
         object.__setattr__(self, "classes", classes)
+        own = [each for each in classes if each not in (Envelope, NoneType)]
+        object.__setattr__(self, "_only", own[0] if len(own) == 1 else object)
         check_callable(where, "key", self.key, "a function of a message", optional=True)
         count(where, "partitions", self.partitions)
         check_type(where, "codec", self.codec, Codec, "a Codec")
@@ -97,6 +106,37 @@ class Topic(Generic[Published]):
                 f"topic {self.name!r} is compact, so each message needs a key: publish with key=..."
             )
         return key
+
+    def encode(self, message: Any) -> Encoded:
+        """Encode a message for other programs. Those of a topic of text or bytes stay as they are.
+
+        Raises:
+            Unencodable: If this is impossible.
+        """
+        if type(message) is self._only is bytes:
+            return Encoded("", message)
+        encoded = self.codec.encode(message)  # which also refuses text that is no Unicode
+        return Encoded("", message.encode()) if type(message) is self._only is str else encoded
+
+    def decode(self, encoded: Encoded) -> Any:
+        """Decode a message. Without a name it has the topic's one type, or else is plain JSON.
+
+        Raises:
+            Undecodable: If it is not valid, or no message of this topic.
+        """
+        name, data, _ = encoded
+        if not name and self._only in (str, bytes):
+            try:
+                return data.decode() if self._only is str else data
+            except UnicodeError as error:
+                raise UndecodableError(name, data, str(error)) from error
+        if self.external or not name:
+            encoded = self.codec.named_as(encoded, self._only)
+        message = self.codec.decode(encoded)
+        if not isinstance(message, self.classes):
+            what = f"topic {self.name!r} has messages of {named(self.type)}"
+            raise UndecodableError(name, data, what)
+        return message
 
     def partition_of(self, key: Key) -> int:
         """Return the number of the partition for a key. It is the same in all processes."""

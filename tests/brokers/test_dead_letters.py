@@ -261,7 +261,7 @@ def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
         await stop()
         tool = await operator(shop)
         (letter,) = await tool.dead_letters()
-        assert (letter.key, letter.message) == (key, ("new:Refunded", b'{"order":"7"}'))
+        assert (letter.key, letter.message[:2]) == (key, ("new:Refunded", b'{"order":"7"}'))
         await shop.start(kind, Paid | Refunded)
         await tool.resend(letter)
         await asyncio.sleep(1)

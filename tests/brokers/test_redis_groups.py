@@ -164,7 +164,7 @@ def test_outputs_are_published_only_under_the_lease(brokers: Brokers) -> None:
             old = await late.take()
             other = Reader(brokers())
             for name, reader, batch in (("late", late, old), ("other", other, await other.take())):
-                output = Output(reader.broker.prepare(results, name, None), lambda: None)
+                output = Output(reader.broker.prepare(results, name, None))
                 reader.member.acknowledge(batch, 1, [output])
                 await asyncio.sleep(1)
                 await reader.crash()

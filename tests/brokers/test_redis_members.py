@@ -164,7 +164,7 @@ def test_a_group_that_has_ended_can_be_joined_again() -> None:
         reader = Reader(RedisModel())
         reader.member.take()
         await asyncio.sleep(1)
-        reader.member.leave(ends=True)
+        reader.member.leave()
         await asyncio.sleep(1)
         reader.join()
         reader.member.take()

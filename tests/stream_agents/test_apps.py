@@ -241,8 +241,7 @@ async def test_an_event_goes_to_the_partition_that_is_named(world: World) -> Non
         found = [await where.ask(0, partition=number) for number in (2, 0, 1)]
         with pytest.raises(ValueError, match="partitions 0 to 2, got 3"):
             await where.cast(0, partition=3)
-        with pytest.raises(ValueError, match="belongs to partition"):
-            await asyncio.gather(*[where.cast(0, key="a", partition=n) for n in range(3)])
+        assert await where.ask(0, key="a", partition=1) == 1
     assert found == [2, 0, 1]
 
 

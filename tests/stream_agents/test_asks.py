@@ -13,9 +13,9 @@ from effactor import free_call
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
-from effactor.stream_agents._replies import Envelope
 from effactor.streams import every, stream_of
 from effactor.topics import Encoded
+from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -44,7 +44,7 @@ def save(changes: Changes) -> None:
     broker: Any = System.here("save").topics.broker
     for publication, done in changes.outputs:
         broker.accept(*publication)
-        done()
+        done(True)
 
 
 class Process:
@@ -429,7 +429,7 @@ async def test_an_event_that_was_refused_closes_no_windows(world: World) -> None
         if time:
             changes.count()
             for _publication, done in changes.outputs:
-                done()
+                done(False)
         else:
             save(changes)
     assert list(process.windowed.windows("a").values()) == [1, 1]

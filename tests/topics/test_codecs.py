@@ -274,7 +274,7 @@ def test_whatever_comes_is_a_message_or_the_documented_error(encoded: Encoded) -
 
 @given(st.data())
 def test_a_message_that_was_changed_on_its_way_does_no_harm(data: st.DataObject) -> None:
-    name, sent = CODEC.encode(data.draw(st.sampled_from(MESSAGES)))
+    name, sent, _ = CODEC.encode(data.draw(st.sampled_from(MESSAGES)))
     at = data.draw(st.integers(0, len(sent)))
     came = (
         sent[:at] + data.draw(st.binary(max_size=3)) + sent[data.draw(st.integers(at, len(sent))) :]

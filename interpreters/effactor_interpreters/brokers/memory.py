@@ -23,6 +23,7 @@ from effactor.topics._broker import (
     StoredLetter,
     check_removed,
     no_group,
+    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -68,32 +69,43 @@ class MemoryBroker(Broker):
 
     @override
     def publish(
-        self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
+        self,
+        topic: Topic[Any],
+        message: Any,
+        key: Key | None,
+        sender: Any,
+        partition: int | None = None,
     ) -> asyncio.Future[None] | None:
         """Give a message to all listeners and groups: at once, unless its partition is full."""
-        publication: tuple[Any, Any, Any, bool] = self.prepare(topic, message, key)
-        log, number = self._logs.get(topic.name), None
+        _, encoded, _, is_removed, number = self.prepare(topic, message, key, partition)
+        publication, log = (topic, encoded, key, is_removed), self._logs.get(topic.name)
         if log is not None and log.groups and self._overflow != "drop_oldest":
-            number = log.number_for(topic, key)
+            number = log.number_for(topic, key, number)
             kept = log.partitions[number]
             if kept.senders or len(kept.messages) >= self._capacity:
                 if self._overflow == "reject":
                     raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
                 loop = asyncio.get_running_loop()
                 room: asyncio.Future[None] = loop.create_future()
-                kept.senders[room] = partial(self.accept, *publication, sender, number)
+                kept.senders[room] = partial(self.accept, *publication, number, sender)
                 timer = loop.call_later(10, log.warn, topic.name, number)
                 room.add_done_callback(lambda _: timer.cancel())
                 room.add_done_callback(lambda _: kept.senders.pop(room, None))
                 return room
-        self.accept(*publication, sender, number)
+        self.accept(*publication, number, sender)
         return None
 
     @override
-    def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
+    def prepare(
+        self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+    ) -> Any:
         """Encode a message if that is wanted."""
-        is_removed = message is None
-        return topic, topic.codec.encode(message) if self._encode else message, key, is_removed
+        log = self._logs.get(topic.name)
+        known = topic.partitions if log is None else len(log.partitions)
+        if partition is not None and partition >= known:
+            raise no_partition(topic, partition, known)
+        encoded = topic.codec.encode(message) if self._encode or topic.external else message
+        return topic, encoded, key, message is None, partition
 
     def accept(
         self,
@@ -101,8 +113,8 @@ class MemoryBroker(Broker):
         message: Any,
         key: Key | None,
         is_removed: bool,  # noqa: FBT001 - of `prepare`
+        number: int | None,
         sender: Any = None,
-        number: int | None = None,
     ) -> None:
         """Take a message that was prepared. An `Output` is taken also if there is no room."""
         if topic.compact and key is not None:
@@ -113,7 +125,7 @@ class MemoryBroker(Broker):
                 kept[key] = message
         log = self._logs.get(topic.name)
         if log is not None and log.groups:
-            number = log.number_for(topic, key) if number is None else number
+            number = log.number_for(topic, key, number)
             log.add(number, message, key)
             is_over = len(log.partitions[number].messages) > self._capacity
             if is_over and self._overflow == "drop_oldest":
@@ -148,7 +160,9 @@ class MemoryBroker(Broker):
         return detach
 
     @override
-    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> GroupMember:
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> GroupMember:
         """Join the consumer group of a subscription."""
         topic: Any = subscription.topics
         log = self._logs.get(topic.name)
@@ -156,7 +170,7 @@ class MemoryBroker(Broker):
             log = self._logs[topic.name] = _Log(topic.partitions, self._capacity)
         log.check(topic)
         if (name := str(subscription.group)) not in log.groups:
-            log.groups[name] = _Group(log)
+            log.groups[name] = _Group(log, temporary=temporary)
         return GroupMember(self, topic.name, log.groups[name], subscription, wake)
 
     @override
@@ -251,9 +265,11 @@ class _Log:
         if len(self.partitions) != topic.partitions:
             raise wrong_partitions(topic, len(self.partitions))
 
-    def number_for(self, topic: Topic[Any], key: Key | None) -> int:
+    def number_for(self, topic: Topic[Any], key: Key | None, given: int | None) -> int:
         """Choose the partition of a message."""
         self.check(topic)
+        if given is not None:
+            return given
         if key is not None:
             return topic.partition_of(key)
         self._turn = (self._turn + 1) % len(self.partitions)
@@ -305,7 +321,8 @@ class _Log:
 class _Group:
     """A consumer group, and what wakes its members."""
 
-    def __init__(self, log: _Log) -> None:
+    def __init__(self, log: _Log, *, temporary: bool) -> None:
+        self.is_temporary: Final = temporary
         self.log: Final = log
         self.rules: Final = ConsumerGroup[GroupMember](log.ends())
         self.waiting: dict[GroupMember, None] = {}  # members that have found no message
@@ -378,7 +395,7 @@ class GroupMember:
                 publication()
             elif is_held:
                 self._broker.accept(*publication)
-            done()
+            done(is_held)
         end = first + len(batch.messages)
         assigned = Assigned(batch.partition, first, end, batch.tries, batch.lease)
         now = asyncio.get_running_loop().time()
@@ -395,14 +412,14 @@ class GroupMember:
         about = batch.topic, batch.partition, self._name, batch.id_of(number), reason
         entry = f"{batch.place_of(number)}/{self._name}"
         letter = StoredLetter(*about, key, message, datetime.now(UTC), entry)
-        return Output(partial(self._broker.letters.update, {entry: letter}), lambda: None)
+        return Output(partial(self._broker.letters.update, {entry: letter}))
 
     def count_try(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message."""
         del number
-        return Output(partial(self._group.rules.count_try, batch.partition), lambda: None)
+        return Output(partial(self._group.rules.count_try, batch.partition))
 
-    def leave(self, *, ends: bool = False) -> None:
+    def leave(self) -> None:
         """Leave the group, which may end with its last member."""
         group = self._group
         group.waiting.pop(self, None)
@@ -410,5 +427,5 @@ class GroupMember:
         group.wake()
         if not group.waiting:
             group.end_timer()
-        if ends and not group.rules.members:
+        if group.is_temporary and not group.rules.members:
             group.log.end(self._name)

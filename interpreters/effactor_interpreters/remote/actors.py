@@ -175,7 +175,7 @@ class RemoteActors:
             unsent = self._session.unsent + sum(len(way.waiting) for way in self._ways.values())
             if unsent > MOST_UNSENT:
                 raise MailboxFull(path, message, MOST_UNSENT)
-            name, data = write(message, self._codec)
+            name, data, _ = write(message, self._codec)
             # With its id: a persistent actor knows the message again, wherever it has been.
             options = write_options(envelope.options, self._codec) | {"id": envelope.id}
         except Exception as error:

@@ -80,7 +80,7 @@ def read_reply(message: Any, packed: bytes, others: Codec, read: Any) -> Any:
         return (read or Codec.decode)(reply_codec(class_of(message), others), encoded)
     except Undecodable as error:
         hint = "declare it in the message, as in Message[Reply], or in RedisBroker(codec=...)"
-        raise Undecodable(*encoded, f"{error.reason}; {hint}") from None
+        raise Undecodable(*encoded[:2], f"{error.reason}; {hint}") from None
 
 
 def write_error(message: Any, error: BaseException, codec: Codec) -> bytes:
@@ -173,7 +173,7 @@ def _write_part(value: Any, codec: Codec) -> list[str]:
     """Return the type and the JSON of a value, if it can be encoded, and its text."""
     text = _valid(value) if isinstance(value, str) else quoted(value)
     try:
-        name, data = codec.encode(value)
+        name, data, _ = codec.encode(value)
     except Unencodable:
         return ["", "", text]
     return [name, data.decode(), text]

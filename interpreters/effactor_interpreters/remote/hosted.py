@@ -168,7 +168,7 @@ class HostedActors:
             codec = codec_of(cell.behavior.message_types, self._codec)
             return cell.system.topics.decode_with(codec, encoded)
         except Undecodable as error:
-            raise Undecodable(*encoded, f"{error.reason}; {_DECLARE}") from None
+            raise Undecodable(*encoded[:2], f"{error.reason}; {_DECLARE}") from None
 
     def _left(self, number: bytes, _field: bytes, cancels: bytes) -> None:
         if (reply := self.open.get(number.decode())) is not None:

@@ -246,7 +246,7 @@ class Line(Broker):
         self.members_here: list[Member] = []
 
     def publish(
-        self, topic: Topic[Any], message: Any, key: Any, sender: Any
+        self, topic: Topic[Any], message: Any, key: Any, sender: Any, partition: int | None = None
     ) -> Awaitable[None] | None:
         if self.bank.is_server:
             return self._send(topic, message, key, sender)
@@ -264,13 +264,17 @@ class Line(Broker):
             self.bank.published(topic.partition_of(key), message)
         self.bank.broker.publish(topic, message, key, sender)
 
-    def prepare(self, topic: Topic[Any], message: Any, key: Any) -> Any:
+    def prepare(
+        self, topic: Topic[Any], message: Any, key: Any, partition: int | None = None
+    ) -> Any:
         return self.bank.broker.prepare(topic, message, key)
 
     def attach(self, listener: Listener) -> Callable[[], None]:
         return self.bank.broker.attach(listener)
 
-    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> Member:
         member = self.bank.broker.join(subscription, wake)
         self.members_here.append(member)
         return LineMember(self, member)
@@ -328,10 +332,10 @@ class LineMember:
             goes_on = self.member.acknowledge(*self.acknowledgements.pop(0))
         return goes_on
 
-    def leave(self, *, ends: bool = False) -> None:
+    def leave(self) -> None:
         self.arrive()
         if not self.line.is_cut:
-            self.member.leave(ends=ends)
+            self.member.leave()
 
 
 async def agents_in_trouble(play: Play) -> None:

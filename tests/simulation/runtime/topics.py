@@ -121,7 +121,7 @@ class Watched(Broker):
         self._broker = MemoryBroker(encode=record.play.chance(0.2))
 
     def publish(
-        self, topic: Topic[Any], message: Any, key: Any, sender: Any
+        self, topic: Topic[Any], message: Any, key: Any, sender: Any, partition: int | None = None
     ) -> Awaitable[None] | None:
         self.record.published(message)
         self._broker.publish(topic, message, key, sender)
@@ -130,7 +130,9 @@ class Watched(Broker):
     def attach(self, listener: Listener) -> Callable[[], None]:
         return self._broker.attach(listener)
 
-    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> Member:
         self.record.begins.setdefault(str(subscription.group), len(self.record.places))
         return WatchedMember(self, subscription, self._broker.join(subscription, wake))
 

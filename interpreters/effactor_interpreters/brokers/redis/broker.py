@@ -6,6 +6,7 @@ import asyncio
 import logging
 import os
 from collections import Counter, deque
+from dataclasses import replace
 from functools import partial
 from shlex import quote
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
@@ -19,6 +20,7 @@ from effactor.topics._broker import (
     Group,
     check_removed,
     no_group,
+    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -32,7 +34,12 @@ from effactor_interpreters.brokers.redis.client import (
     redis_clients,
     unpack,
 )
-from effactor_interpreters.brokers.redis.consumer_group import Publication, RedisMember, Witness
+from effactor_interpreters.brokers.redis.consumer_group import (
+    TEMPORARY,
+    Publication,
+    RedisMember,
+    Witness,
+)
 from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
 
@@ -214,10 +221,17 @@ class RedisBroker(Broker):
 
     @override
     def publish(
-        self, topic: Topic[Any], message: Any, key: Key | None, sender: Any
+        self,
+        topic: Topic[Any],
+        message: Any,
+        key: Key | None,
+        sender: Any,
+        partition: int | None = None,
     ) -> Awaitable[Any]:
         """Send a message to the server."""
-        commands = self.publishing(topic, message, key, sender, self._capacity, self._overflow)
+        commands = self.publishing(
+            topic, message, key, sender, self._capacity, self._overflow, partition
+        )
         stored: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         sending = _Sending(topic, message, commands, stored)
         if self._waiting and sending.place in self._waiting:
@@ -267,6 +281,7 @@ class RedisBroker(Broker):
         sender: Any,
         capacity: int,
         rule: str,
+        partition: int | None = None,
     ) -> list[tuple[Any, ...]]:
         """Return the commands that publish a message.
 
@@ -277,7 +292,12 @@ class RedisBroker(Broker):
         if key is None:
             # Processes that send only one message do not all begin with the same partition.
             self._turns[name] = (self._turns[name] or int(self.session.process, 16)) + 1
-        partition = self._turns[name] % topic.partitions if key is None else topic.partition_of(key)
+        if partition is None:
+            partition = (
+                self._turns[name] % topic.partitions if key is None else topic.partition_of(key)
+            )
+        elif partition >= topic.partitions:
+            raise no_partition(topic, partition, topic.partitions)
         origin = b""
         if sender is not None and (self._wanted[name] or self._wanted[""]):
             self._number += 1
@@ -291,7 +311,9 @@ class RedisBroker(Broker):
         return commands
 
     @override
-    def prepare(self, topic: Topic[Any], message: Any, key: Key | None) -> Any:
+    def prepare(
+        self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+    ) -> Any:
         """Return a `Publication`."""
         rule = "drop_oldest" if self._overflow == "drop_oldest" else "exceed"
 
@@ -300,7 +322,9 @@ class RedisBroker(Broker):
             return results[0][2]
 
         return Publication(
-            topic, self.publishing(topic, message, key, None, self._capacity, rule), is_full
+            topic,
+            self.publishing(topic, message, key, None, self._capacity, rule, partition),
+            is_full,
         )
 
     def outcome(
@@ -343,8 +367,9 @@ class RedisBroker(Broker):
         return detach
 
     @override
-    def listen(self, name: str) -> Callable[[], None]:
+    def listen(self, topic: Topic[Any] | None, *, temporary: bool = False) -> Callable[[], None]:
         """Let the server send us the messages of a topic, until the result is called."""
+        name = "" if topic is None else topic.name
         self._wanted[name] += 1
         if self._wanted[name] == 1:
             self.session.enter(f"subscribers:{name}")
@@ -374,8 +399,12 @@ class RedisBroker(Broker):
     # ------------------------------------------------------------ consumer groups
 
     @override
-    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Member:
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> Member:
         """Join the consumer group of a subscription."""
+        if temporary:
+            subscription = replace(subscription, group=f"{TEMPORARY}{subscription.group}")
         self.begin(subscription)  # now, for what this process publishes next
         self._number += 1
         if self._witness is None or self._witness.task.done():  # with its event loop

@@ -53,6 +53,9 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("effactor.redis")
 
+TEMPORARY: Final = "~"
+"""Begins the name of a group that the server removes when the processes of its members are gone."""
+
 _KEPT: Final = 100_000
 """Bytes of a partition after which a member deletes what is handled, without waiting to attend."""
 
@@ -175,7 +178,7 @@ class RedisMember:
         partition, now = self._of(batch), self._clock()
         if id(batch) not in partition.batches:
             for output in outputs:
-                output.done()
+                output.done(False)  # noqa: FBT003 - it is not stored
             return False
         entries, is_left = partition.batches[id(batch)][1], handled < len(batch.messages)
         new = [entry for entry in entries[:handled] if entry in partition.open]
@@ -200,18 +203,18 @@ class RedisMember:
         held = self._of(batch).batches.get(id(batch))  # if not, the output is not used
         about = encode([batch.topic, batch.partition, self._group, batch.id_of(number), reason])
         command = "give_up", batch.topic, batch.partition, held and held[1][number], about
-        return Output(Publication(self._topic, [command], len), lambda: None)
+        return Output(Publication(self._topic, [command], len))
 
     def count_try(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message, as Redis does a delivery."""
         held = self._of(batch).batches.get(id(batch))
         stream = f"{self._session.prefix}topic:{batch.topic}:{batch.partition}"
         command = "XCLAIM", stream, self._group, self.name, 0, held and held[1][number]
-        return Output(Publication(self._topic, [command], len), lambda: None)
+        return Output(Publication(self._topic, [command], len))
 
-    def leave(self, *, ends: bool = False) -> None:
+    def leave(self) -> None:
         """Leave the group, which may end with its last member."""
-        self.leaves = self.leaves or ("ends" if ends else "leaves")
+        self.leaves = "ends" if self._group.startswith(TEMPORARY) else "leaves"
         self._changed.set()
 
     def woken(self, partition: bytes = b"", place: bytes = b"") -> None:
@@ -374,11 +377,12 @@ class RedisMember:
                 self._slow_until = self._clock() + _SLOW
             at += len(each.commands)
         del partition.handled[: len(handled)], partition.outputs[: len(outputs)]
+        stored = len(outputs) if is_held else 0
         partition.until, partition.is_due = sent + self._lease, bool(partition.handled)
         if gives_back or not is_held:
             outputs += partition.outputs
             partition.batches, partition.open, partition.handled, partition.outputs = {}, {}, [], []
             partition.news, partition.last, partition.is_due = maxsize, b"", False
         partition.has_stopped &= bool(partition.open)
-        for output in outputs:
-            output.done()
+        for number, output in enumerate(outputs):
+            output.done(number < stored)

@@ -41,12 +41,18 @@ class Deliveries:
     """A member of a consumer group, with the rules of its subscription."""
 
     def __init__(
-        self, system: System, rules: Subscription[Any], wake: Callable[[], None], broker: Broker
+        self,
+        system: System,
+        rules: Subscription[Any],
+        wake: Callable[[], None],
+        broker: Broker,
+        *,
+        temporary: bool,
     ) -> None:
         self.system: Final = system
         self.rules: Final = rules
         self._wake = wake
-        self._member = broker.join(rules, wake)
+        self._member = broker.join(rules, wake, temporary=temporary)
         # Nobody could read or drop the dead letters of a broker that the system has made itself.
         self._stores = broker is not system.topics.own
         self._letters: dict[tuple[int, int], tuple[Batch, Output]] = {}  # not acknowledged yet
@@ -155,10 +161,10 @@ class Deliveries:
         """End all pauses, also those to come."""
         settle(self.ended)
 
-    def leave(self, *, ends: bool = False) -> None:
+    def leave(self) -> None:
         """As `Member.leave`."""
         self.end()
-        self._member.leave(ends=ends)
+        self._member.leave()
 
     def tries(self, before: int) -> Tries:
         """Begin to count the tries of a message that so many members have had *before*."""

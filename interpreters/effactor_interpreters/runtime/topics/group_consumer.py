@@ -158,7 +158,7 @@ class GroupConsumer:
         options = None
         if not self._cell.is_plain:
             key = batch.messages[number][1]
-            headers = {"topic": batch.topic, "key": key, "lease": batch.lease}
+            headers = dict(batch.headers_of(number), topic=batch.topic, key=key, lease=batch.lease)
             options = SendOptions(id=batch.id_of(number), headers=headers)
         await self._cell.ask(message, timeout=self._subscription.lease, options=options)
 

@@ -26,7 +26,7 @@ from effactor_interpreters.runtime.topics.deliveries import Deliveries
 from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from effactor.actors._ref import ActorRef
     from effactor.topics._broker import Broker
@@ -132,7 +132,9 @@ class Subscriptions:
     def receive(self, name: str, message: Any, key: Key | None, sender: Any) -> None:
         """Give a message to its subscribers."""
         subscribers = self.route(name, sender)
+        headers: Sequence[tuple[str, Any]] = ()
         if subscribers and type(message) is Encoded:
+            headers = message.headers
             try:
                 message = self.decode(self._topic(name), message)
             except Undecodable as error:
@@ -148,7 +150,7 @@ class Subscriptions:
                 else:
                     lose(subscriber, name, message, f"{MOST_WAITING} messages wait there")
             elif isinstance(subscriber, Cell):
-                tell(subscriber, name, message, key)
+                tell(subscriber, name, message, dict(headers, topic=name, key=key))
             else:
                 subscriber.published(name, message)
 
@@ -175,17 +177,13 @@ class Subscriptions:
 
     def decode(self, topic: Topic[Any] | None, encoded: Encoded) -> Any:
         """Decode a message of a topic; without one, only Python's own types can be decoded."""
-        if topic is None:
-            return _BUILTINS.decode(encoded)
-        message = self.decode_with(topic.codec, encoded)
-        if not isinstance(message, topic.classes):
-            raise Undecodable(*encoded, f"topic {topic.name!r} has messages of {named(topic.type)}")
-        return message
+        return _BUILTINS.decode(encoded) if topic is None else self.decode_with(topic, encoded)
 
-    def decode_with(self, codec: Codec, encoded: Encoded) -> Any:
+    def decode_with(self, codec: Codec | Topic[Any], encoded: Encoded) -> Any:
         """Decode a message whose class may be among the system's `renames`."""
         if self.system.renames:
-            encoded = renamed(codec, encoded, self.system.values.renames)
+            known = codec if isinstance(codec, Codec) else codec.codec
+            encoded = renamed(known, encoded, self.system.values.renames)
         return codec.decode(encoded)
 
     # ------------------------------------------------------------ subscribing
@@ -210,7 +208,7 @@ class Subscriptions:
             cell = cast("Cell", subscriber)
             self._consumers[subscription, cell] = consumer(self, subscription, cell)
             return
-        ends = [self.broker.listen(topic.name if isinstance(topic, Topic) else "")]
+        ends = [self.broker.listen(topic if isinstance(topic, Topic) else None)]
         if isinstance(subscriber, Cell):  # a loop ends its subscription itself
             ends.append(call_when_stopped(subscriber, lambda _: self.unsubscribe(*place)))
         self._plain[place] = ends
@@ -253,10 +251,14 @@ class Subscriptions:
         subscription: Subscription[Any],
         wake: Callable[[], None],
         broker: Broker | None = None,
+        *,
+        temporary: bool = False,
     ) -> Deliveries:
         """Become a member of a consumer group at the broker."""
         self.routes.clear()  # tells the simulator that it matters what was published before
-        return Deliveries(self.system, subscription, wake, broker or self.broker)
+        return Deliveries(
+            self.system, subscription, wake, broker or self.broker, temporary=temporary
+        )
 
     def end(self) -> None:
         """End all loops over messages: the system shuts down."""
@@ -279,13 +281,13 @@ class Subscriptions:
             self.system.dead_letter(message, topic, reason, dead_letters.CLOSED)
 
 
-def tell(cell: Cell, name: str, message: Any, key: Key | None) -> None:
+def tell(cell: Cell, name: str, message: Any, headers: dict[str, Any]) -> None:
     """Tell an actor with settings a published message, unless there is no room for it."""
     mailbox: Any = cell.mailbox
     if len(mailbox) >= MOST_WAITING:
         lose(cell, name, message, f"{MOST_WAITING} messages wait there")
     else:
-        options = SendOptions(headers={"topic": name, "key": key})
+        options = SendOptions(headers=headers)
         envelope = MessageEnvelope(
             cell, message, "publish", cell.system.actor_or_run(), options, None
         )
