@@ -15,18 +15,17 @@ from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
 from effactor.programs._typevars import R, V
+from effactor.stream_agents._handling import send
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.topics._codecs import Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 from effactor.topics._topic import topic as named_topic
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterable
 
     from effactor.programs._program import Program
-    from effactor.stream_agents._intake import Intake
     from effactor.stream_agents._streams import StreamT
     from effactor.streams._stream import Stream
     from effactor_interpreters.runtime.system.system import System
@@ -81,18 +80,18 @@ class StreamAgent(Generic[V, R]):
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
         topic.serve(concurrency, instances.types_of(function))
 
-    def _sink(self, sink: Any) -> Callable[[Intake, int, Any], Any]:
-        """Return the function that gives a sink what the agent yields for an event."""
+    def _sink(self, sink: Any) -> Callable[[Any], Any]:
+        """Return the function that gives a sink what the agent yields."""
         to: Any = sink  # which `isinstance` does not narrow to unknown types
         if isinstance(sink, StreamAgent):
-            return lambda intake, event, value: to.reached(value).give(intake, event, value)
+            return to.cast  # type: ignore[no-any-return]
         if isinstance(sink, AppTopic):
-            return to.give  # type: ignore[no-any-return]
+            return lambda value: to.send(value=value)
         if isinstance(sink, Topic):
-            return lambda intake, event, value: intake.publish(to, value, event=event)
+            return lambda value: send(self.topic.app.connected().system, to, value, None)
         what = "a function, a topic or an agent"
         check_type(f"agent {self.name}", "a sink", sink, Callable, what)
-        return lambda _intake, _event, value: to(value)
+        return to  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ one event
 
@@ -101,7 +100,8 @@ class StreamAgent(Generic[V, R]):
     ) -> Coroutine[Any, Any, None]:
         """Send an event to the agent, without waiting for a reply.
 
-        The call returns when the broker has stored the event.
+        The call returns when the broker has stored the event. Inside an agent, it returns at once:
+        the event is sent when the agent's own event has been handled, and not if that fails.
 
         Args:
             value: The event.
@@ -171,20 +171,16 @@ class StreamAgent(Generic[V, R]):
         await self._send(value, key, partition)
 
     async def _send(self, message: Any, key: Key | None, partition: int | None) -> None:
-        system = self.topic.app.connected().system
-        waits = self._publish(system, message, key, partition)
-        if waits is not None:
-            await waits
-        elif system.told >= MANY_TOLD:
-            await system.let_others_run()
+        value = message.value if type(message) is Envelope else message
+        key = self.reached(value).key_of(value, key, partition)
+        await send(self.topic.app.connected().system, self.topic.parts[0], message, key, partition)
 
     def _publish(
-        self, system: System, message: Any, key: Key | None, partition: int | None
+        self, system: System, message: Envelope, key: Key | None, partition: int | None
     ) -> Awaitable[None] | None:
-        """Send an event, or one in an envelope; return what `Broker.publish` does."""
-        value = message.value if type(message) is Envelope else message
-        topic = self.topic if self.running else self.reached(value)
-        key = topic.key_of(value, key, partition)
+        """Send an ask at once, also inside an agent; return what `Broker.publish` does."""
+        topic = self.reached(message.value)
+        key = topic.key_of(message.value, key, partition)
         # As `system.publish` does, in less time.
         system.told += 1
         return system.topics.broker.publish(topic.parts[0], message, key, None, partition)
@@ -221,10 +217,10 @@ class StreamAgent(Generic[V, R]):
         """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
         waiting_time("ask", timeout)
         here = self.topic.app.connected()
-        send = partial(self._publish, here.system, key=key, partition=partition)
+        publish = partial(self._publish, here.system, key=key, partition=partition)
         seconds = self.topic.app.ask_timeout if timeout is None else timeout
         name = None if reply_to is None else _name_of(reply_to)
-        reply = await here.replies.ask(self.name, value, send, seconds, name, correlation_id)
+        reply = await here.replies.ask(self.name, value, publish, seconds, name, correlation_id)
         if reply.dropped:
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:

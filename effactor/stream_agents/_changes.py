@@ -6,7 +6,6 @@ changelog, a compact topic, and a process that starts reads it first.
 
 from __future__ import annotations
 
-from contextvars import ContextVar
 from copy import deepcopy
 from dataclasses import dataclass, fields
 from datetime import date, datetime, timedelta
@@ -14,8 +13,12 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
+from typing_extensions import override
+
 from effactor._quoting import quoted
+from effactor.stream_agents._handling import Handling
 from effactor.stream_agents._table_rules import Contents, Entry, Origin, origin_of
+from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.runtime.messages.dead_letters import LATE
@@ -57,7 +60,7 @@ def copied(table: str, value: Any) -> Any:
 
 
 @final
-class Changes:
+class Changes(Handling):
     """What an event changes in tables. Nothing of it counts before `count`.
 
     A loop over events makes one for each. It calls `count` when the event has been handled, or
@@ -75,7 +78,7 @@ class Changes:
         """
         self.event: Final = event
         self.time: Final = time
-        self.origin: Final = origin_of(name, group)
+        self.origin: Origin = origin_of(name, group)  # of the last event, if it stands for a list
         self.concurrency: Final = concurrency
         self.values: Final[dict[Store, dict[Key, Any]]] = {}  # also those that were lent
         # What the values were that code has got to read, or to change in place.
@@ -84,43 +87,41 @@ class Changes:
         # The latest event time, and the open windows of the event, for tables with windows.
         self.windows: Final[dict[Store, tuple[datetime, list[datetime]]]] = {}
         self.late: Final[dict[Store, None]] = {}  # for which all its windows have closed
-        self.is_over: bool = False
-        self.outputs: list[Output] = []  # for the changelogs
         self.is_alone: Final = _current() is None
-        _CURRENT.set(self)
+        super().__init__()
 
     def has_only_read(self, store: Store, key: Key) -> bool:
         """Tell whether a value that was lent is as it was."""
         return (store, key) in self.lent and self.lent[store, key] == self.values[store][key]
 
+    @override
     def check(self) -> None:
-        """Make sure that the event may change what it has changed in place, as `change` does."""
-        for store, key in self.lent:
-            if not self.has_only_read(store, key):
-                store.check(self, key)
+        self._prepared()
 
+    def _prepared(self) -> list[tuple[Store, Key, Entry[Any] | None, Output]]:
+        """Do all that can fail, for all tables, and change nothing."""
+        return [
+            (store, key, entry, store.output(key, entry))
+            for store, values in self.values.items()
+            for key, entry in store.entries_of(self, values).items()
+        ]
+
+    @override
     def count(self) -> None:
-        """Let the changes count, unless they have been counted or forgotten."""
         if self.is_over:
             return
+        for store, key, entry, output in self._prepared():
+            store.send(key, entry)
+            self.outputs.append(output)
         self.is_over = True
-        for store, values in self.values.items():
-            store.count(self, values)
         for store in self.late:
             store.refuse(self)
-
-    def forget(self) -> None:
-        """Let nothing of it count."""
-        self.is_over = True
-
-
-_CURRENT: Final[ContextVar[Changes | None]] = ContextVar("changes", default=None)
 
 
 def _current() -> Changes | None:
     """Return what the event changes that this task handles; None if it handles none."""
-    changes = _CURRENT.get()
-    return None if changes is None or changes.is_over else changes
+    changes = HANDLED.get()
+    return changes if type(changes) is Changes and not changes.is_over else None
 
 
 @dataclass(eq=False, repr=False)
@@ -229,8 +230,8 @@ class Store:
             raise TypeError(f"{where}: a key must be a string or an integer, got {quoted(key)}")
         self.contents.check(key, changes.origin)
 
-    def count(self, changes: Changes, values: dict[Key, Any]) -> None:
-        """Let the changes of an event count."""
+    def entries_of(self, changes: Changes, values: dict[Key, Any]) -> dict[Key, Entry[Any] | None]:
+        """Return the new entries that the changes of an event make. This changes nothing."""
         contents, origin = self.contents, changes.origin
         clock = changes.windows[self][0] if self in changes.windows else None
         entries: dict[Key, Entry[Any] | None] = {}
@@ -252,15 +253,21 @@ class Store:
             entries[key] = None if value is NONE else contents.changed(key, value, origin, clock)
         if entries and clock is not None:
             entries = self._expired(clock, origin) | entries
+        return entries
+
+    def output(self, key: Key, entry: Entry[Any] | None) -> Output:
+        """Prepare an entry for the changelog, which refuses what cannot travel."""
         assert self.system is not None
-        prepare = self.system.topics.broker.prepare
-        outputs = [
-            Output(prepare(self.changelog, entry, key), partial(contents.settle, key, entry))
-            for key, entry in entries.items()
-        ]
-        for key, entry in entries.items():  # only now: `prepare` refuses what cannot travel
-            contents.send(key, entry)
-        changes.outputs += outputs
+        publication = self.system.topics.broker.prepare(self.changelog, entry, key)
+        return Output(publication, partial(self.contents.settle, key, entry))
+
+    def send(self, key: Key, entry: Entry[Any] | None) -> None:
+        """Let an entry count. This cannot fail."""
+        self.contents.send(key, entry)
+        if self.windows is not None and entry is not None and entry.clock is not None:
+            partition, clock = entry.partition, entry.clock
+            if clock >= self._expiries.get(partition, clock):
+                self._expiries[partition] = clock + self.windows.size + self.windows.late
 
     # ------------------------------------------------------------ windows
 
@@ -279,7 +286,6 @@ class Store:
         windows, partition = self.windows, origin.partition
         if windows is None or clock < self._expiries.get(partition, clock):
             return {}
-        self._expiries[partition] = clock + windows.size + windows.late
         return {
             key: None
             for key, entry in self.contents.entries.items()

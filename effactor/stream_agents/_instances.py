@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_orig
 from effactor._quoting import quoted
 from effactor.errors import MessageDropped
 from effactor.programs._typevars import R, V
+from effactor.stream_agents._handling import agents_event
 from effactor.stream_agents._intake import Attempts, Intake
 from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
-from effactor.streams._stream import HANDLED
 
 if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
@@ -148,14 +148,16 @@ class Instance:
         return intake
 
     async def _yielded(self, value: Any) -> None:
-        intake, event = self._read(), HANDLED.get()() or 0
-        intake.check()
+        intake, event = self._read(), agents_event()
+        is_asked = event is not None and event.number in intake.asks.waiting
+        if event is not None and is_asked:
+            event.check()  # a reply cannot be taken back
         for sink in self.agent.sinks:
-            made = sink(intake, event, value)
+            made = sink(value)
             if inspect.isawaitable(made):
                 await made
-        if event:
-            await intake.asks.reply(event, value)
+        if event is not None:
+            await intake.asks.reply(event.number, value)
         else:
             intake.asks.hint = "; to reply to one of several events, write await event.reply(value)"
 

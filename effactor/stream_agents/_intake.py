@@ -39,6 +39,7 @@ from uuid import uuid4
 from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes
+from effactor.stream_agents._handling import Handling, agents_event
 from effactor.topics._broker import Output, Resent
 from effactor.topics._codecs import Encoded, Envelope
 from effactor.topics._topic import Subscription
@@ -50,7 +51,7 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch
-    from effactor.topics._topic import Key, Topic
+    from effactor.topics._topic import Key
 
 
 @final
@@ -216,9 +217,9 @@ class Intake:
         self.is_kept: bool = kept
         self._ends = group is None
         self._has_tables = bool(topic.app.tables)
-        # What events that are not handled change in tables, and what is to be published when events
-        # are acknowledged, each with the event's number.
-        self._changes: deque[tuple[int, Changes]] = deque()
+        self.event: Handling | None = None  # the one that was taken last
+        self._events: deque[Handling] = deque()  # those that are not handled
+        # What is to be published when events are acknowledged, each with the event's number.
         self._outputs: list[tuple[int, Output]] = []
         self._clock = self.system.time
         self._due = 0.0  # when to acknowledge what has been handled
@@ -294,13 +295,22 @@ class Intake:
                 message = opened[0]
             if tries and self.taken == start + 1 and self._is_given_up(reading, message):
                 continue
-            if self._has_tables:
-                batch, number, _ = self.last()
-                now, name = self.system.world.now(), batch.place_of(number)
-                group = "" if self._ends else self.group
-                changes = Changes(message, now, name, group, concurrency=self.concurrency)
-                self._changes.append((self.taken, changes))
+            self._begin(message)
             yield message
+
+    def _begin(self, message: Any) -> None:
+        """Let this task handle the event that was taken last."""
+        outer = None if self.is_kept else agents_event()
+        if self._has_tables:
+            batch, number, _ = self.last()
+            now, name = self.system.world.now(), batch.place_of(number)
+            group = "" if self._ends else self.group
+            event: Handling = Changes(message, now, name, group, concurrency=self.concurrency)
+        else:
+            event = Handling()
+        event.intake, event.number, event.outer = self, self.taken, outer
+        self.event = event
+        self._events.append(event)
 
     def last(self) -> tuple[Batch, int, Key | None]:
         """Return the batch of the event that was taken last, its number there, and its key."""
@@ -351,13 +361,14 @@ class Intake:
 
         Senders without a reply get none.
         """
+        while self._events and (event := self._events[0]).number <= handled:
+            event.count()  # if that fails, so has the event
+            self._events.popleft()
+            if event.outputs:
+                self._outputs += ((event.number, output) for output in event.outputs)
         if self.asks.waiting:
             for number in range(self.handled + 1, handled + 1):
                 self.asks.drop(number, f"the agent sent no reply{self.asks.hint}")
-        while self._changes and self._changes[0][0] <= handled:
-            number, changes = self._changes.popleft()
-            changes.count()
-            self._outputs += ((number, output) for output in changes.outputs)
         now = self._clock()
         if handled > self.handled:
             if now > self._since + self._lease:
@@ -387,34 +398,6 @@ class Intake:
             if first is self._reading:
                 self._reading = None  # another member gets the others, if there are some
 
-    def publish(
-        self,
-        topic: Topic[Any],
-        message: Any,
-        key: Key | None = None,
-        partition: int | None = None,
-        *,
-        event: int,
-    ) -> Awaitable[None] | None:
-        """Publish a message when the event of this number is acknowledged: both, or neither.
-
-        If that has been handled, or is 0, publish it now, as `Broker.publish` does.
-
-        Raises:
-            Unencodable: If it cannot travel.
-        """
-        key = topic.key_of(message, key)
-        broker = self.system.topics.broker
-        if event <= self.handled:
-            return broker.publish(topic, message, key, None, partition)
-        self._outputs.append((event, Output(broker.prepare(topic, message, key, partition))))
-        return None
-
-    def check(self) -> None:
-        """Make sure that the last event may change what it has changed in tables."""
-        if self._changes:
-            self._changes[-1][1].check()
-
     def skip(self) -> None:
         """Skip the last event. Its sender gets no reply."""
         self.asks.drop(self.taken, "the agent filtered out the event")
@@ -423,12 +406,14 @@ class Intake:
 
     def fail(self, error: Exception) -> bool:
         """Forget and fail the events that are not handled; return whether all were asks."""
-        while self._changes:
-            self._changes.popleft()[1].forget()
-        self._outputs = [each for each in self._outputs if each[0] <= self.handled]
+        self._forget()
         everybody = len(self.asks.waiting) == self.taken - self.handled
         self.asks.fail(error)
         return everybody
+
+    def _forget(self) -> None:
+        while self._events:
+            self._events.popleft().forget()
 
     def go_back(self) -> bool:
         """Take the events again that have not been handled, unless another member has them now."""
@@ -468,6 +453,7 @@ class Intake:
         self.end()
         self.is_over = True
         self.acknowledge(self.handled, at_once=True)
+        self._forget()
         self.system.topics.loops.pop(self, None)
         for member in self._members:
             member.leave()

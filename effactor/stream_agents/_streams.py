@@ -12,9 +12,10 @@ from typing_extensions import TypeVar, override
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
+from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Attempts, Intake
 from effactor.streams._sources import Wait
-from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
+from effactor.streams._stream import Running, Stream, a_plain_function, unacknowledged
 from effactor.streams._windows import part_of
 
 if TYPE_CHECKING:
@@ -134,8 +135,6 @@ class StreamT(Stream[V_co]):
 
     async def _loop(self, intake: Intake) -> AsyncIterator[V_co]:
         acknowledge = intake.acknowledge
-        if intake.is_kept:
-            HANDLED.set(lambda: intake.taken)
         try:
             while (found := intake.pull()) is not None:
                 items: Any = (await found) if isawaitable(found) else found
@@ -175,8 +174,8 @@ class StreamT(Stream[V_co]):
         def taken() -> Callable[[], object]:
             return partial(opened[0].acknowledge, opened[0].taken) if opened else unacknowledged()
 
-        def event() -> int | None:
-            return None if is_over else opened[0].taken if opened else 0
+        def event() -> object:
+            return None if is_over else (opened and opened[0].event) or 0
 
         is_agents = isinstance(self._from, Intake) and self._from.is_kept
         run = Running(Pure(None).bind(pull), Pure(None).map(close), taken)
@@ -237,8 +236,8 @@ class StreamT(Stream[V_co]):
             following = Intake(topic, intake.shared, kept=intake.is_kept, rules=intake.rules)
             intake.next, following.previous, intake.is_kept = following, intake, True
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
-            send = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
-            self.topic.app.connected().run(name, send.run)
+            attempts = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
+            self.topic.app.connected().run(name, attempts.run)
         elif following.topic.name != topic.name:
             hint = "use the stream of that topic"
             raise RuntimeError(f"{where}: the events already go to {following.topic.name}; {hint}")
@@ -253,5 +252,5 @@ async def _send_on(
         own, event = intake.last()[2] if key is None else key(value), intake.taken
         ask = intake.asks.waiting.get(event)
         message = value if ask is None else replace(ask, value=value)
-        intake.publish(topic.parts[0], message, own, event=event)
+        await send(intake.system, topic.parts[0], message, own)
         intake.asks.waiting.pop(event, None)  # the receiver of the new event replies

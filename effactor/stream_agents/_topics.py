@@ -12,17 +12,16 @@ from typing_extensions import TypeVar, dataclass_transform, override
 from effactor._arguments import count as whole_number
 from effactor._quoting import quoted
 from effactor._type_hints import named
+from effactor.stream_agents._handling import send
 from effactor.stream_agents._replies import enveloping
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._codecs import Codec, Envelope
 from effactor.topics._topic import Key, Topic, topic
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterable
+    from collections.abc import Iterable
 
     from effactor.stream_agents._app import App
-    from effactor.stream_agents._intake import Intake
 
 V = TypeVar("V")
 
@@ -158,6 +157,9 @@ class AppTopic(Generic[V]):
     async def send(self, *, value: V, key: Key | None = None, partition: int | None = None) -> None:
         """Publish a message to the first topic, and wait until the broker has stored it.
 
+        Inside an agent, it returns at once: the message is published when the event has been
+        handled, and not if that fails.
+
         Args:
             value: The message.
             key: Key of the message. Messages with the same key stay in order.
@@ -169,17 +171,7 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition.
         """
         key = self.key_of(value, key, partition)
-        system = self.app.connected().system
-        waits = system.topics.broker.publish(self.parts[0], value, key, None, partition)
-        system.told += 1
-        if waits is not None:
-            await waits
-        elif system.told >= MANY_TOLD:
-            await system.let_others_run()
-
-    def give(self, intake: Intake, event: int, value: V) -> Awaitable[None] | None:
-        """Publish what an agent has yielded for an event, as `Intake.publish` does."""
-        return intake.publish(self.parts[0], value, self.key_of(value, None), event=event)
+        await send(self.app.connected().system, self.parts[0], value, key, partition)
 
     def stream(self, *, group: str | None = None) -> StreamT[V]:
         """Return the new messages as a stream: `async for value in ...`.

@@ -40,7 +40,7 @@ class Forks:
         self.ended: deque[tuple[Hashable, Exit[Any, Any]]] = deque()
         self.wake: Callable[[], None] | None = None
         # What `Running.taken` and `Running.event` have returned when each pull began.
-        self._taken: dict[Hashable, tuple[Callable[[], object], int | None]] = {}
+        self._taken: dict[Hashable, tuple[Callable[[], object], object]] = {}
 
     def start(self, key: Hashable, source: Program[Any, Any, Any]) -> Program[None, Any, Any]:
         """Start a program."""
@@ -55,7 +55,7 @@ class Forks:
         """Do the same as `run.taken`, for what has been taken of that pull's result."""
         return self._taken[key][0] if key in self._taken else run.taken()
 
-    def event(self, key: Hashable, run: Running) -> int | None:
+    def event(self, key: Hashable, run: Running) -> object:
         """Do the same as `run.event`, for what has been taken of that pull's result."""
         return self._taken[key][1] if key in self._taken else run.event()
 
@@ -159,7 +159,7 @@ class Merge(Stream[A_co, E_co, F_co]):
             each = [forks.taken(number, run) for number, run in runs.items()]
             return lambda: [acknowledge() for acknowledge in each]
 
-        def event() -> int | None:
+        def event() -> object:
             return last.event()
 
         every = runs.values()
@@ -198,7 +198,7 @@ class Traverse(Applying[A_co, E_co, F_co]):
         items: Iterator[Any] = iter(())
         # The items whose results are still to be returned. Each has what acknowledges those before,
         # and its event.
-        left: dict[int, tuple[Callable[[], object], int | None]] = {}
+        left: dict[int, tuple[Callable[[], object], object]] = {}
         started, event = 0, run.event()
         is_new = is_over = False  # whether nothing of `items` was taken, and whether no more come
 

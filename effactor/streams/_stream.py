@@ -43,7 +43,7 @@ def unacknowledged() -> Callable[[], object]:
     return _nothing
 
 
-def no_event() -> int | None:
+def no_event() -> object:
     """Take the place of `Running.event` where no item is made of an agent's event."""
     return 0
 
@@ -58,14 +58,14 @@ class Running(NamedTuple):
         close: Leaves the sources, at whatever point. A second time it does nothing.
         taken: Returns a function, to be called once all items that have been taken so far are
             handled. It acknowledges the messages of consumer groups.
-        event: Returns the number of the agent's event of which the last item was made; 0 if that is
-            none, or several together; None if its app stops.
+        event: Returns the agent's event of which the last item was made, for `HANDLED`; 0 if that
+            is none, or several together; None if its app stops.
     """
 
     pull: Program[Iterator[Any] | None, Any, Any]
     close: Program[None, Any, Any]
     taken: Callable[[], Callable[[], object]] = unacknowledged
-    event: Callable[[], int | None] = no_event
+    event: Callable[[], object] = no_event
 
     def of(self, *runs: Running) -> Running:
         """Return this run, which combines others, without what none of these has."""
@@ -74,9 +74,8 @@ class Running(NamedTuple):
         return self._replace(taken=taken, event=event)
 
 
-HANDLED: Final = ContextVar("HANDLED", default=no_event)
-"""`Running.event` of the latest loop over an agent's events in this task: what the agent yields
-belongs to that event."""
+HANDLED: Final[ContextVar[Any]] = ContextVar("HANDLED", default=None)
+"""The latest event of a stream agent that this task has got: a `Handling`, or None."""
 
 
 class Stream(FunctionValue, Generic[A_co, E_co, F_co]):

@@ -9,7 +9,7 @@ from typing_extensions import override
 
 from effactor.programs._do import Do, program
 from effactor.streams._sources import Wait
-from effactor.streams._stream import HANDLED, no_event
+from effactor.streams._stream import HANDLED
 from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.stream_sources.sources import cancelled
 from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
@@ -45,6 +45,8 @@ class Items(Iterated[Any]):
         try:
             while self._here is not None:
                 for item in self._here:
+                    if event := pump.run.event():
+                        HANDLED.set(event)  # the task of the pump may have taken it
                     return item
                 pump.run.taken()()  # also those that were left out
                 self._here = await pump.more()
@@ -74,8 +76,6 @@ class _Pump:
     def __init__(self, system: System, stream: Stream[Any, Any, Any]) -> None:
         self.system = system
         self.run = stream.begin()
-        if self.run.event is not no_event:
-            HANDLED.set(self.run.event)
         self.task: Task[None] | None = None
         self._stream = stream
         self._wanted: Future[None] | None = None  # what the program waits for

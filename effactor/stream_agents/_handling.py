@@ -1,0 +1,66 @@
+"""`Handling`: the event that a task handles, and what waits for its success.
+
+Each event has an object of its own in the context variable `HANDLED`. So a task that the event
+starts knows this event, and not a later one, whose failure would discard what the task sends.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from effactor.streams._stream import HANDLED
+from effactor.topics._broker import Output
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._intake import Intake
+    from effactor.topics._topic import Key, Topic
+    from effactor_interpreters.runtime.system.system import System
+
+
+class Handling:
+    """One try of an event, or of a list of events. In an app with tables, it is a `Changes`."""
+
+    intake: Intake
+    number: int  # of its last event in the intake
+    outer: Handling | None = None  # the event of an agent, inside which another stream has this one
+
+    def __init__(self) -> None:
+        """Begin. From now on, this task handles this event."""
+        self.is_over: bool = False
+        self.outputs: list[Output] = []  # what is published with its acknowledgement
+        HANDLED.set(self)
+
+    def check(self) -> None:
+        """Raise what `count` would raise now."""
+
+    def count(self) -> None:
+        """Let it take effect. If this raises, nothing has."""
+        self.is_over = True
+
+    def forget(self) -> None:
+        """Let nothing of it take effect."""
+        self.is_over = True
+
+
+def agents_event() -> Handling | None:
+    """Return the event of an agent that this task handles; None if it handles none."""
+    event: Handling | None = HANDLED.get()
+    if event is not None and not event.intake.is_kept:
+        event = event.outer
+    return None if event is None or event.is_over else event
+
+
+async def send(
+    system: System, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+) -> None:
+    """Publish with the acknowledgement of the agent's event that this task handles, or else now."""
+    broker, event, key = system.topics.broker, agents_event(), topic.key_of(message, key)
+    system.told += 1
+    if event is not None and event.intake.system.topics.broker is broker:
+        event.outputs.append(Output(broker.prepare(topic, message, key, partition)))
+    elif (waits := broker.publish(topic, message, key, None, partition)) is not None:
+        await waits
+        return
+    if system.told >= MANY_TOLD:
+        await system.let_others_run()
