@@ -11,6 +11,7 @@ from effactor._lazy import public_names
 if TYPE_CHECKING:
     from effactor.faults._budget import Faults
     from effactor.traces._trace import Trace
+    from effactor_interpreters.brokers.kafka.broker import KafkaBroker
     from effactor_interpreters.brokers.memory import MemoryBroker
     from effactor_interpreters.brokers.redis.broker import RedisBroker
     from effactor_interpreters.brokers.redis.model import RedisModel
@@ -42,6 +43,7 @@ __all__ = [
     "Durable",
     "Failure",
     "Faults",
+    "KafkaBroker",
     "MemoryBroker",
     "RedisBroker",
     "RedisMailbox",
@@ -75,6 +77,7 @@ _HOMES = {
     "Durable": "effactor_interpreters.durable.interpreter",
     "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults._budget",
+    "KafkaBroker": "effactor_interpreters.brokers.kafka.broker",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
     "RedisMailbox": "effactor_interpreters.remote.mailbox",

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 _URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
 SERVER: Final = (
-    click.Option(["--broker"], default="redis://localhost", help="The Redis server.", **_URL),
+    click.Option(["--broker"], default="redis://localhost", help="Redis or kafka://.", **_URL),
     click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
 )
 _CHOICE: Final = (
@@ -66,7 +66,7 @@ def drop(*, every: bool, **choice: Any) -> None:
 def ask_server(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix: str) -> Any:
     """Make a request of the server that the options `SERVER` name."""
     # Here, because a worker may have another broker.
-    from effactor_interpreters.brokers.redis.broker import RedisBroker
+    from effactor.interpreters import KafkaBroker, RedisBroker
 
     async def ask(server: Broker) -> Any:
         try:
@@ -75,7 +75,10 @@ def ask_server(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix:
             await server.finish()
 
     try:
-        return asyncio.run(ask(RedisBroker(broker, prefix=prefix)))
+        is_kafka = broker.startswith("kafka://")
+        return asyncio.run(
+            ask(KafkaBroker(broker) if is_kafka else RedisBroker(broker, prefix=prefix))
+        )
     except (OSError, ValueError, LookupError) as error:
         raise WrongInput(str(error)) from None
 

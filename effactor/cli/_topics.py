@@ -17,7 +17,7 @@ from effactor.stream_agents._app import App
 
 @click.group
 def topics() -> None:
-    """Show the state of topics on a Redis server."""
+    """Show the state of topics on Redis or Kafka."""
 
 
 topics.add_command(dead_letters)

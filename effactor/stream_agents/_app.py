@@ -378,6 +378,10 @@ def _broker_of(address: str) -> Broker | None:
         from effactor_interpreters.brokers.redis.broker import RedisBroker
 
         return RedisBroker(address)
-    what = "EFFACTOR_BROKER must be 'memory' or the URL of a Redis server"
+    if address.startswith("kafka://"):
+        from effactor_interpreters.brokers.kafka.broker import KafkaBroker
+
+        return KafkaBroker(address)
+    what = "EFFACTOR_BROKER must be 'memory', kafka://host:port, or the URL of a Redis server"
     # Only the scheme: the rest may have a password.
     raise ValueError(f"{what}, not one of {quoted(address.partition(':')[0])}")

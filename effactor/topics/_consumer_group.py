@@ -136,8 +136,12 @@ class ConsumerGroup(Generic[M]):
             return Assigned(number, first, end, tries, partition.lease)
         return None
 
-    def acknowledge(self, member: M, assigned: Assigned, end: int, now: float) -> bool:
+    def acknowledge(
+        self, member: M, assigned: Assigned, end: int, now: float, *, releases: bool = False
+    ) -> bool:
         """Learn that a member has handled its messages before the offset *end*.
+
+        With *releases*, it gives the partition back, unless it has taken later messages ahead.
 
         Returns:
             Whether it may go on with the others. It must not if another lease of the partition has
@@ -151,7 +155,7 @@ class ConsumerGroup(Generic[M]):
         partition.until = now + self.members[member]
         # Members have joined since it took them.
         has_too_many = len(self.members) > 1 and self._held(member, now) > self.share
-        if has_too_many:
+        if has_too_many or (releases and assigned.end == partition.taken):
             partition.holder = None
         partition.is_busy = partition.holder is not None and partition.next < partition.taken
         if partition.is_busy:
@@ -161,6 +165,15 @@ class ConsumerGroup(Generic[M]):
     def count_try(self, number: int) -> None:
         """Learn that the holder of a partition tries its next message again."""
         self._partitions[number].tries += 1
+
+    def tries(self, number: int) -> int:
+        """Return how often the next message of a partition was tried."""
+        return self._partitions[number].tries
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether some member has messages."""
+        return any(partition.is_busy for partition in self._partitions)
 
     def skip_to(self, number: int, offset: int) -> None:
         """Learn that a partition has lost its messages before *offset*."""

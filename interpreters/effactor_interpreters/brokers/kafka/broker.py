@@ -1,0 +1,199 @@
+"""`KafkaBroker`: carries messages between processes, over Apache Kafka."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
+
+from typing_extensions import override
+
+from effactor._arguments import check_choice, check_type, imported, number
+from effactor.topics._broker import Broker
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor.topics._broker import Group, Listener, Member, StoredLetter
+    from effactor.topics._topic import Key, Subscription, Topic
+    from effactor_interpreters.brokers.kafka.connection import Connection
+
+_SERVER: Final = re.compile(r"([\w.-]+|\[[\w:.%]+\])(:\d{1,5})?")
+
+
+class Settings(NamedTuple):
+    """The arguments of a `KafkaBroker`."""
+
+    servers: str
+    start: str
+    patience: float
+    creates: bool
+    config: Mapping[str, Any]
+
+    @override
+    def __repr__(self) -> str:
+        return self.servers  # the configuration may have a password
+
+
+@final
+class KafkaBroker(Broker):
+    """A broker that connects processes through Apache Kafka: `KafkaBroker("localhost:9092")`.
+
+    It needs `pip install 'effactor[kafka]'`. The first system that uses it connects to the
+    servers, and the last one that ends disconnects. It cannot be used in a simulation.
+
+    Args:
+        servers: One or more `host:port`, separated by commas or semicolons. Each may begin with
+            `kafka://`. The default port is 9092.
+        start: Where a new consumer group begins: at the oldest record, or `"now"`.
+        patience: Seconds without contact after which Kafka gives the partitions of a process to
+            others, and aborts its transaction. By default, servers allow no less than 6. A message
+            that Kafka has not stored after three times as long fails.
+        creates: Whether missing topics are created, also those for replies and dead letters.
+        config: Settings of librdkafka for all clients, such as those for TLS and SASL.
+
+    Raises:
+        ValueError: If *servers* is not a list of addresses.
+        ModuleNotFoundError: If confluent-kafka is not installed.
+    """
+
+    def __init__(
+        self,
+        servers: str,
+        *,
+        start: Literal["earliest", "now"] = "earliest",
+        patience: float = 10,
+        creates: bool = True,
+        config: Mapping[str, Any] | None = None,
+    ) -> None:
+        where = "KafkaBroker"
+        if not isinstance(servers, str) or not isinstance(config, Mapping | None):  # pyright: ignore[reportUnnecessaryIsInstance]
+            got = f"{type(servers).__name__} and {type(config).__name__}"  # without a password
+            raise TypeError(f"{where}: servers must be a string and config a dict, got {got}")
+        hosts = [it.strip(" /") for it in re.split("[,;]", servers.replace("kafka://", ""))]
+        if not all(map(_SERVER.fullmatch, hosts)):
+            raise ValueError(
+                f"{where}: servers must be host:port, or several with commas between them; a user "
+                "and a password belong into config="
+            )
+        check_choice(where, "start", start, ("earliest", "now"))
+        number(where, "patience", patience, least=1)
+        check_type(where, "creates", creates, bool, "True or False")
+        imported(where, "confluent_kafka", "confluent-kafka", "kafka")
+        self._settings = Settings(",".join(hosts), start, patience, creates, dict(config or {}))
+        self._connections: dict[asyncio.AbstractEventLoop, Connection] = {}
+
+    @override
+    def __repr__(self) -> str:
+        return f"<KafkaBroker {self._settings.servers}>"
+
+    @property
+    def _here(self) -> Connection:
+        """The connection of the running event loop."""
+        loop = asyncio.get_running_loop()
+        if loop not in self._connections:
+            from effactor_interpreters.brokers.kafka.connection import Connection
+
+            if type(loop).__module__.startswith("effactor_interpreters.simulation"):
+                what = "a KafkaBroker cannot be used in a simulation"
+                raise RuntimeError(f"{what}; write MemoryBroker(encode=True) there")
+            self._connections[loop] = Connection(self._settings)
+        return self._connections[loop]
+
+    @override
+    async def start(self) -> None:
+        """Connect.
+
+        Raises:
+            ConnectionError: If no server answers within 8 seconds, or within `patience`.
+            PermissionError: If the server refuses the credentials.
+        """
+        await self._here.cluster.start()
+
+    @override
+    async def finish(self) -> None:
+        """Wait until Kafka has everything, and disconnect if no system needs it any more."""
+        loop = asyncio.get_running_loop()
+        if (here := self._connections.get(loop)) is not None:
+            await here.flush()
+            if not here.listeners and self._connections.get(loop) is here:
+                await self._connections.pop(loop).close()
+
+    @override
+    def publish(
+        self,
+        topic: Topic[Any],
+        message: Any,
+        key: Key | None,
+        sender: Any,
+        partition: int | None = None,
+    ) -> Awaitable[None]:
+        """Send a message to Kafka."""
+        return self._here.publish(self.prepare(topic, message, key, partition), sender)
+
+    @override
+    def prepare(
+        self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+    ) -> Any:
+        """Return the record of a message."""
+        return self._here.prepare(topic, message, key, partition)
+
+    @override
+    def attach(self, listener: Listener) -> Callable[[], None]:
+        """Tell a listener of the messages of the topics that it listens to."""
+        listeners = self._here.listeners
+        listeners[listener] = None
+        return lambda: listeners.pop(listener, None)
+
+    @override
+    def listen(self, topic: Topic[Any] | None, *, temporary: bool = False) -> Callable[[], None]:
+        """Read the new records of a topic, until the result is called."""
+        if topic is None:
+            raise ValueError("KafkaBroker: subscribe to each Topic, not to a Prefix or a function")
+        return self._here.listen(topic, temporary=temporary)
+
+    @override
+    def join(
+        self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
+    ) -> Member:
+        """Join the consumer group of a subscription."""
+        return self._here.group(subscription, temporary=temporary).join(subscription.lease, wake)
+
+    @override
+    def begin(self, subscription: Subscription[Any]) -> None:
+        """Create the topic, and note where the group begins if that is now."""
+        self._here.group(subscription)
+
+    @override
+    async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:
+        """Return the last message of each key of a compact topic."""
+        return await self._here.latest(topic)
+
+    @override
+    async def groups(self, topic: str | None = None) -> list[Group]:
+        """List the consumer groups of a topic, or of all. A process counts as one member."""
+        return await self._here.operations.groups(topic)
+
+    @override
+    async def remove_group(self, topic: str, group: str) -> None:
+        """Delete the offsets of a consumer group. Kafka keeps the records."""
+        await self._here.operations.remove_group(topic, group)
+
+    @override
+    async def dead_letters(
+        self, topic: str | None = None, group: str | None = None
+    ) -> list[StoredLetter]:
+        """List the messages that consumer groups have given up, the oldest first."""
+        letters = await self._here.operations.dead_letters(topic)
+        return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
+
+    @override
+    async def resend(self, letter: StoredLetter) -> bool:
+        """Move a dead letter to the end of its partition. Other groups of effactor skip it."""
+        return await self._here.operations.remove_letter(letter, resends=True)
+
+    @override
+    async def drop(self, letter: StoredLetter) -> bool:
+        """Delete a dead letter."""
+        return await self._here.operations.remove_letter(letter, resends=False)

@@ -1,0 +1,371 @@
+"""`Cluster`: makes the clients of a Kafka cluster, knows its topics, and words its errors.
+
+- What has to precede a publication happens `in_turn`: to create a topic, and to note where a
+  subscriber begins. So a process receives what it publishes after it has subscribed.
+- Each call to the server has a timeout, and threads are daemons that end with their event loop.
+- The futures of the admin client need no thread of ours.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from concurrent.futures import Future, wait
+from contextlib import contextmanager, suppress
+from contextvars import Context
+from functools import partial
+from threading import Thread
+from time import monotonic
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
+
+import confluent_kafka
+from confluent_kafka import KafkaError, KafkaException, TopicCollection, TopicPartition, admin
+
+from effactor._quoting import one_line
+from effactor.errors import Unencodable
+from effactor.topics._broker import no_partition
+from effactor_interpreters.brokers.kafka.records import LETTERS
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
+
+    from effactor.topics._topic import Topic
+    from effactor_interpreters.brokers.kafka.broker import Settings
+    from effactor_interpreters.brokers.kafka.records import Record
+
+T = TypeVar("T")
+kafka: Final[Any] = confluent_kafka  # whose own types leave out much of what it accepts
+kafka_admin: Final[Any] = admin
+log: Final = logging.getLogger("effactor.kafka")
+
+TICK: Final = 0.05
+"""Seconds that a thread waits for records before it looks at the state of the event loop."""
+
+_LARGEST: Final = 64 * 2**20  # bytes of a dead letter, which is larger than its record
+_SECRET: Final = re.compile(r"password|secret|passphrase|jaas|key\.pem|bearer\.config")
+_REPLIES: Final = re.compile(r".*-replies-[0-9a-f]{32}")
+_SILENT: Final = re.compile(r"_.*(TIMED_OUT|TRANSPORT|DOWN|RESOLVE|WAIT_COORD|PURGE|DESTROY|SSL)")
+_REFUSED: Final = re.compile(r"INVALID_(\w+_TIMEOUT|REPLICA|GROUP)|POLICY|TOPIC_EXC|_INVALID_ARG")
+
+
+class Known(NamedTuple):
+    """What the server says of a topic. *limit* is the size of a batch of records, in bytes."""
+
+    partitions: int
+    limit: int
+    is_compact: bool
+
+
+@final
+class Cluster:
+    """A Kafka cluster, as one event loop uses it."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings: Final = settings
+        self.loop: Final = asyncio.get_running_loop()
+        self.timeout: Final[float] = min(settings.patience, 8)  # of one request
+        self.topics: Final[dict[str, Known]] = {}
+        self.tasks: Final[set[asyncio.Task[Any]]] = set()
+        self.turns: Final[set[asyncio.Task[Any]]] = set()  # those that publications wait for
+        self._turn = asyncio.Lock()
+        self._trouble: tuple[float, KafkaError] | None = None  # the last with a connection
+        self._quiet_until = float("inf")  # at the start, trouble is raised and not logged
+        self.admin: Final[Any] = self._client(kafka_admin.AdminClient, {}, {})
+
+    # ------------------------------------------------------------ clients
+
+    def _client(self, kind: Any, defaults: dict[str, Any], fixed: dict[str, Any]) -> Any:
+        """Make a client. The user's settings replace the *defaults*, but not the *fixed* ones."""
+        logger = SimpleNamespace(log=self._log)
+        ours = {"client.id": "effactor", "reconnect.backoff.max.ms": 1000, "logger": logger}
+        fixed = fixed | {"bootstrap.servers": self.settings.servers, "error_cb": self._troubled}
+        config = ours | defaults | dict(self.settings.config) | fixed
+        try:
+            return kind(config | {"allow.auto.create.topics": False})
+        except KafkaException as error:
+            raise ValueError(f"KafkaBroker: config: {self._safe(error.args[0].str())}") from None
+
+    def producer(self, **fixed: Any) -> Any:
+        """Make a producer. Only the limit of a topic limits the size of a record."""
+        defaults = {
+            "linger.ms": 5 if fixed else 0,
+            "batch.size": min([2**17, *(it.limit // 2 for it in list(self.topics.values()))]),
+            "message.max.bytes": _LARGEST,
+            "queue.buffering.max.kbytes": _LARGEST // 2**10,
+            "message.timeout.ms": int(3000 * self.settings.patience),
+            "topic.metadata.propagation.max.ms": 3000,
+            "partitioner": "murmur2_random",
+        }
+        return self._client(kafka.Producer, defaults, fixed | {"enable.idempotence": True})
+
+    def consumer(self, group: str | None = None) -> Any:
+        """Make a consumer. Without a group, it reports the ends of partitions."""
+        session = int(1000 * self.settings.patience)
+        defaults = {
+            "session.timeout.ms": session,
+            "heartbeat.interval.ms": min(session // 10, 1000),
+            "fetch.wait.max.ms": 100,
+            "fetch.queue.backoff.ms": 10,
+            "queued.min.messages": 20_000,
+            "queued.max.messages.kbytes": 2**14,
+        }
+        fixed = {
+            "group.id": group or "effactor-unused",
+            "enable.partition.eof": group is None,
+            "enable.auto.commit": False,
+            "enable.auto.offset.store": True,  # `position` needs it
+            "auto.offset.reset": "error",
+            "isolation.level": "read_committed",
+            "group.protocol": "classic",
+            "partition.assignment.strategy": "range,roundrobin",
+        }
+        return self._client(kafka.Consumer, defaults, fixed)
+
+    def poll(self, consumer: Any) -> tuple[list[Any], list[Any]]:
+        """Return the next records, and apart from them the errors and ends of partitions."""
+        records = consumer.consume(2000, 0) or [
+            it for it in [consumer.poll(TICK)] if it is not None
+        ]
+        if not any(map(kafka.Message.error, records)):
+            return records, []
+        events = [it for it in records if it.error() and not self._is_reset(consumer, it)]
+        return [it for it in records if not it.error()], events
+
+    def _is_reset(self, consumer: Any, event: Any) -> bool:
+        """Go on with the oldest record, if the server no longer has the next one."""
+        if event.error().name() != "_AUTO_OFFSET_RESET":
+            return False
+        place = TopicPartition(event.topic(), event.partition())
+        place.offset = consumer.get_watermark_offsets(place, self.timeout)[0]
+        text = (
+            "Kafka at %s no longer has offset %d of %s/%d: retention has removed records that were "
+            "not read, or the topic was recreated; reading goes on at offset %d"
+        )
+        log.error(text, self.settings, event.offset(), place.topic, place.partition, place.offset)
+        consumer.seek(place)
+        return True
+
+    # ------------------------------------------------------------ errors
+
+    def _safe(self, text: str) -> str:
+        for name, value in self.settings.config.items():
+            if value and _SECRET.search(name):
+                text = text.replace(str(value), "***")
+        return one_line(text, 500)
+
+    def _log(self, level: int, text: str, *values: object) -> None:
+        """Log a line of librdkafka as a detail: it repeats each trouble for each client."""
+        log.log(min(level, logging.INFO), "%s", self._safe(text % values))
+
+    def _troubled(self, error: KafkaError) -> None:
+        now = monotonic()
+        if error.name() != "_ALL_BROKERS_DOWN":
+            self._trouble = now, error
+        elif now > self._quiet_until:
+            self._quiet_until = now + 60
+            log.warning("%s", self.error("the connection is lost, and is tried again", error))
+
+    def error(self, what: str, cause: KafkaError | None = None) -> Exception:
+        """Return the error for what has failed; without a cause, the server has not answered."""
+        cause = cause or kafka.KafkaError(kafka.KafkaError._TIMED_OUT)  # noqa: SLF001 - public
+        is_silent = _SILENT.match(cause.name())
+        if is_silent and self._trouble and monotonic() < self._trouble[0] + 60:
+            cause = self._trouble[1]
+        server, why, name = f"Kafka at {self.settings}", self._safe(cause.str()), cause.name()
+        if "AUTH" in name:
+            return PermissionError(f"{what}: {server} refuses the credentials: {why}")
+        if is_silent:
+            return ConnectionError(f"{what}: {server} does not answer: {why}")
+        kind = (
+            ValueError if _REFUSED.match(name) else LookupError if "_TOPIC_OR" in name else OSError
+        )
+        return kind(f"{what}: {server} says: {why}")
+
+    @contextmanager
+    def explained(self, what: str) -> Generator[None]:
+        """Replace the errors of the clients by those of `error`."""
+        try:
+            yield
+        except KafkaException as error:
+            raise self.error(what, error.args[0]) from None
+
+    async def insist(self, attempt: Callable[[], Awaitable[object]]) -> None:
+        """Try something each second until it succeeds. Log an error if it differs from the last."""
+        last = ""
+        while True:
+            try:
+                await attempt()
+                return
+            except Exception as error:
+                if last != (last := str(error)):
+                    log.warning("%s; trying again", error)
+            await asyncio.sleep(1)
+
+    # ------------------------------------------------------------ tasks and threads
+
+    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Start a task that ends with the connection."""
+        task = self.loop.create_task(work, name=f"Kafka at {self.settings}", context=Context())
+        self.tasks.add(task)
+        task.add_done_callback(self.tasks.discard)
+        return task
+
+    def in_turn(self, function: Callable[..., Awaitable[T]], *values: Any) -> asyncio.Task[T]:
+        """Call a function after those before it, and before all later publications."""
+
+        async def run(deadline: float) -> T:
+            async with self._turn:
+                if self.loop.time() > deadline:
+                    raise self.error("earlier requests have taken too long")
+                return await function(*values)
+
+        task = self.spawn(run(self.loop.time() + 3 * self.settings.patience))
+        self.turns.add(task)
+        task.add_done_callback(self.turns.discard)
+        return task
+
+    async def in_thread(self, function: Callable[[], None]) -> None:
+        """Call a function in a new thread. If this is cancelled, the function has to notice."""
+        done: Future[None] = Future()
+
+        def run() -> None:
+            try:
+                done.set_result(function())
+            except BaseException as error:
+                done.set_exception(error)
+
+        done.set_running_or_notify_cancel()
+        thread = Thread(target=run, name=f"effactor: Kafka at {self.settings}", daemon=True)
+        thread.start()
+        try:
+            await asyncio.wrap_future(done)
+        finally:
+            if done.done():
+                thread.join()
+
+    def on_loop(self, work: Coroutine[Any, Any, T]) -> T:
+        """Let the event loop do something, and wait for it in a thread."""
+        with suppress(RuntimeError):  # the loop is closed
+            done = asyncio.run_coroutine_threadsafe(work, self.loop)
+            while not self.loop.is_closed() and not wait([done], TICK).done:
+                pass
+        if self.loop.is_closed():
+            work.close()
+            raise RuntimeError("the event loop is closed")
+        return done.result()  # pyright: ignore[reportPossiblyUnboundVariable]
+
+    # ------------------------------------------------------------ the admin client
+
+    async def ask(self, what: str, method: str, *values: Any) -> list[Any]:
+        """Call a method of the admin client, and return the result for each item."""
+        with self.explained(what):
+            found = getattr(self.admin, method)(*values, request_timeout=self.timeout)
+            futures: Iterable[Any] = [found] if isinstance(found, Future) else found.values()
+            return await asyncio.gather(*map(asyncio.wrap_future, futures))
+
+    async def start(self) -> None:
+        """Wait for an answer of the server, and for what is in turn."""
+        await self.ask("cannot connect", "describe_cluster")
+        self._trouble, self._quiet_until = None, 0
+        await self.in_turn(asyncio.sleep, 0)
+
+    async def offsets(self, name: str, which: str = "latest") -> dict[int, int]:
+        """Return the "earliest" offset of each partition, or its end, behind open transactions."""
+        what, spec = f"cannot look up the topic {name!r}", getattr(admin.OffsetSpec, which)()
+        (found,) = await self.ask(what, "describe_topics", TopicCollection([name]))
+        places = {TopicPartition(name, each.id): spec for each in found.partitions}
+        offsets = await self.ask(what, "list_offsets", places)
+        return {place.partition: it.offset for place, it in zip(places, offsets, strict=True)}
+
+    async def committed(self, group: str) -> dict[tuple[str, int], int]:
+        """Return the offsets of a group, by topic and partition."""
+        what, wanted = f"cannot look up the group {group!r}", kafka.ConsumerGroupTopicPartitions
+        (found,) = await self.ask(what, "list_consumer_group_offsets", [wanted(group)])
+        places = found.topic_partitions
+        return {(it.topic, it.partition): it.offset for it in places if it.offset >= 0}
+
+    async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> None:
+        """Look up a topic, and create it if it is missing. Only its owner creates one of replies."""
+        name = topic.name
+        if name in self.topics:
+            return
+        try:
+            ends = await self.offsets(name)
+        except LookupError:
+            if _REPLIES.fullmatch(name) and not is_own:
+                raise
+            ends = await self._create(topic)
+        values: dict[str, Any] = {}
+        with suppress(PermissionError, LookupError):
+            resource = kafka_admin.ConfigResource("topic", name)
+            (found,) = await self.ask(f"cannot look up {name!r}", "describe_configs", [resource])
+            values = {key: entry.value for key, entry in found.items()}
+        limit = int(values.get("max.message.bytes", 2**20))
+        limit = min(limit, int(self.settings.config.get("message.max.bytes", _LARGEST)))
+        self.topics[name] = Known(len(ends), limit, "compact" in values.get("cleanup.policy", ""))
+        if topic.compact and values and not self.topics[name].is_compact:
+            log.warning("the topic %s loses old keys: set its cleanup.policy to compact", name)
+
+    async def _create(self, topic: Topic[Any]) -> dict[int, int]:
+        name, what = topic.name, f"cannot create the topic {topic.name!r}"
+        if not self.settings.creates:
+            missing = f"Kafka at {self.settings} has no topic {name!r}"
+            raise ValueError(f"{missing}; create it, or write KafkaBroker(..., creates=True)")
+        config = {"cleanup.policy": "compact"} if topic.compact else {}
+        config |= {"max.message.bytes": str(_LARGEST)} if name.endswith(LETTERS) else {}
+        new = kafka_admin.NewTopic(name, topic.partitions, config=config)
+        try:
+            await self.ask(what, "create_topics", [new])
+        except OSError as error:
+            if "already exists" not in str(error):  # else another process was quicker
+                raise
+        deadline = self.loop.time() + self.timeout
+        while self.loop.time() < deadline:  # until its partitions have leaders
+            with suppress(LookupError, OSError):
+                return await self.offsets(name)
+            await asyncio.sleep(TICK)
+        return await self.offsets(name)
+
+    # ------------------------------------------------------------ writing
+
+    def check(self, record: Record, message: object = "a message") -> None:
+        """Refuse a record that its topic would refuse, if the topic is known."""
+        if (known := self.topics.get(record.topic.name)) is None:
+            return
+        if record.partition is not None and record.partition >= known.partitions:
+            raise no_partition(record.topic, record.partition, known.partitions)
+        if record.size > known.limit:
+            size = f"its record has {record.size} bytes, and the topic {record.topic.name!r} takes"
+            raise Unencodable(message, f"{size} {known.limit}; raise its max.message.bytes")
+
+    def is_queued(self, producer: Any, record: Record, report: Callable[..., object]) -> bool:
+        """Queue a record if there is room. *report* gets an error or None, and the record."""
+        topic, value, key, headers, partition = record
+        where = -1 if partition is None else partition
+        try:
+            producer.produce(topic.name, value, key, where, report, headers=headers)
+        except KafkaException as error:
+            raise self.refusal(topic.name, error.args[0]) from None
+        except BufferError:
+            return False
+        return True
+
+    def refusal(self, name: str, cause: KafkaError) -> Exception:
+        """Return the error for a record that was not stored. Its topic may have changed."""
+        self.topics.pop(name, None)
+        return self.error(f"cannot write to the topic {name!r}", cause)
+
+
+def check_name(topic: Topic[Any]) -> None:
+    """Refuse a name that `Topic` allows, and Kafka does not."""
+    name = topic.name
+    if ":" in name or "=" in name or name in {".", ".."}:
+        allowed = "letters, digits or any of . _ -"
+        raise ValueError(f"KafkaBroker: the name of a topic must be {allowed}, got {name!r}")
+
+
+def places(name: str, offsets: dict[int, int]) -> list[TopicPartition]:
+    """Return offsets by partition as the clients want them."""
+    return [*map(partial(TopicPartition, name), offsets, offsets.values())]

@@ -1,0 +1,435 @@
+"""`LocalGroup`: the partitions that Kafka gives this process, and the members that share them.
+
+Kafka shares the partitions among processes, and `ConsumerGroup` shares those of this process among
+its members. One thread polls the consumer all the time, so a slow handler keeps its partition.
+
+- An acknowledgement only notes offsets and outputs. The thread commits them about every 0.1 s:
+  plainly without outputs, and else in one transaction.
+- A transaction names the generation in which its partitions were assigned, so Kafka refuses it from
+  a former member. The consumer's present generation would not do: after a session has ended it is
+  -1, which Kafka does not check. The transactional id is new for each consumer.
+- Its records are at the server before its offsets. So whoever gets a partition next finds them
+  when it reads the changelogs to their ends, which it does before it hands out a message.
+- Rebalancing is eager. At a revocation nothing more is handed out, running handlers get 5 s, what
+  is acknowledged is committed, and all is forgotten.
+- Every failure has one answer: abort, forget all that is not committed, and join again.
+
+Rejected: commits from another thread. They hang while the rebalance callback waits for them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import groupby, islice
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Any, Final, final
+from uuid import uuid4
+
+from effactor.topics._broker import Batch, Output
+from effactor.topics._consumer_group import Assigned, ConsumerGroup
+from effactor_interpreters.brokers.kafka.cluster import TICK, kafka, log, places
+from effactor_interpreters.brokers.kafka.records import has_envelopes, read, write_letter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor.topics._topic import Topic
+    from effactor_interpreters.brokers.kafka.connection import Connection
+    from effactor_interpreters.brokers.kafka.records import Record
+
+_RECORDS, _BYTES = 20_000, 32 * 2**20  # that may wait, shared by the partitions
+_DRAIN: Final = 5
+_LEASES: Final = 10**9  # of one assignment; those of the next one are greater
+
+
+@dataclass(eq=False)
+class _Held:
+    """A partition of this process. `ConsumerGroup` numbers its records from 0, without gaps."""
+
+    number: int
+    records: deque[Any] = field(default_factory=deque[Any])  # that are not acknowledged
+    first: int = 0  # how many are acknowledged
+    size: int = 0  # of the values, in bytes
+    end: int = -1  # the offset behind all that has been read, also commit markers
+    committed: int = -1
+
+    @property
+    def offset(self) -> int:
+        """Where the next owner begins."""
+        return self.records[0].offset() if self.records else self.end
+
+
+class _Messages(list[tuple[Any, Any]]):
+    """The messages of a batch, with their records and the place of their partition in `held`."""
+
+    records: list[Any]
+    place: int
+
+
+@final
+class LocalGroup:
+    """What this process has of one group of one topic. All of it belongs to the event loop."""
+
+    def __init__(self, here: Connection, topic: Topic[Any], name: str, *, temporary: bool) -> None:
+        self.here: Final = here
+        self.topic: Final = topic
+        self.name: Final = name
+        self.is_temporary: Final = temporary
+        self.members: Final[dict[KafkaMember, float]] = {}  # with their leases
+        self.waiting: dict[KafkaMember, None] = {}
+        self.task: asyncio.Task[None] | None = None
+        self.failure: Exception | None = None  # that only the user can mend
+        self.starts: dict[int, int] = {}  # where partitions without a committed offset begin
+        self.outputs: list[Output] = []
+        self.held: list[_Held] = []
+        self.rules: ConsumerGroup[KafkaMember] = ConsumerGroup([])
+        self.generation: int = 0
+        self.is_open: bool = False  # whether messages are handed out
+        self._tried: dict[tuple[int, int], int] = {}  # of earlier assignments, by place of a record
+        self._catching_up: asyncio.Task[None] | None = None
+        beginning = here.cluster.in_turn(self._begin)  # if it fails, `_run` does it again
+        beginning.add_done_callback(lambda task: task.cancelled() or task.exception())
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether nobody can join it again."""
+        return self.is_temporary and self.task is not None and self.task.done()
+
+    async def _begin(self) -> None:
+        cluster, name = self.here.cluster, self.topic.name
+        await cluster.ensure(self.topic)
+        if cluster.settings.start == "earliest" and not self.is_temporary:
+            self.starts = await cluster.offsets(name, "earliest")
+        elif not self.starts:
+            self.starts = await cluster.offsets(name)
+            if not self.is_temporary and (new := await self.without_offsets(list(self.starts))):
+                group = kafka.ConsumerGroupTopicPartitions(self.name, new)
+                with suppress(OSError):  # it has members; whoever gets the partitions does this
+                    await cluster.ask("", "alter_consumer_group_offsets", [group])
+
+    async def without_offsets(self, numbers: list[int]) -> list[Any]:
+        """Return where those of some partitions begin that have no committed offset."""
+        known, name = await self.here.cluster.committed(self.name), self.topic.name
+        return places(name, {n: self.starts.get(n, 0) for n in numbers if (name, n) not in known})
+
+    def join(self, lease: float, wake: Callable[[], None]) -> KafkaMember:
+        """Add a member. The first one starts the consumer."""
+        member = KafkaMember(self, wake)
+        self.members[member] = lease
+        self.rules.join(member, lease)
+        if self.task is None or self.task.done():
+            self.failure, self.task = None, self.here.cluster.spawn(self._run())
+        return member
+
+    def leave_all(self) -> None:
+        """Let the consumer end."""
+        for member in list(self.members):
+            member.leave()
+
+    def wake(self) -> None:
+        """Let the members that wait look again."""
+        waiting, self.waiting = self.waiting, {}
+        for member in waiting:
+            member.wake()
+
+    async def _run(self) -> None:
+        cluster, last = self.here.cluster, ""
+        while self.members:
+            try:
+                await cluster.in_turn(self._begin)
+                await cluster.in_thread(_Session(self).run)
+            except Exception as error:
+                await self.forget()
+                is_new, last = str(error) != last, str(error)
+                if is_new and isinstance(error, PermissionError | ValueError):
+                    self.failure = error
+                    self.wake()
+                elif is_new:
+                    log.warning("%s; the group %s goes on from its last commit", error, self.name)
+                await asyncio.sleep(1 if self.members else 0)
+
+    # ------------------------------------------------------------ what the thread has done here
+
+    async def assign(self, numbers: list[int]) -> None:
+        """Begin with these partitions, and hand out their messages when the tables are ready."""
+
+        async def catch_up() -> None:
+            await self.here.catch_up()
+            self.is_open, self.failure = True, None
+            self.wake()
+
+        self._hold(numbers)
+        self._catching_up = self.here.cluster.spawn(self.here.cluster.insist(catch_up))
+
+    def _hold(self, numbers: list[int]) -> None:
+        if self._catching_up is not None:
+            self._catching_up.cancel()
+        if any(it.records for it in self.held):
+            tries = map(self.rules.tries, range(len(self.held)))
+            self._tried = dict(
+                zip([(it.number, it.offset) for it in self.held], tries, strict=True)
+            )
+        self.held, self.is_open = [*map(_Held, numbers)], False
+        self.rules, self.generation = ConsumerGroup([0] * len(numbers)), self.generation + 1
+        for member, lease in self.members.items():
+            self.rules.join(member, lease)
+
+    async def receive(self, records: dict[int, list[Any]], ends: dict[int, int]) -> set[int]:
+        """Keep new records, and return the partitions that have too many."""
+        for place, held in enumerate(self.held):
+            if new := records.get(held.number):
+                for _ in range(self._tried.pop((held.number, new[0].offset()), 0)):
+                    self.rules.count_try(place)
+                held.records += new
+                held.size, held.end = held.size + sum(map(len, new)), new[-1].offset() + 1
+            held.end = max(held.end, ends.get(held.number, -1))
+        if any(held.records for held in self.held):  # also because a lease may have ended
+            self.wake()
+        load = {it.number: max(len(it.records) / _RECORDS, it.size / _BYTES) for it in self.held}
+        return {number for number, share in load.items() if share * len(load) > 1}
+
+    async def drain(self) -> None:
+        """Hand out nothing more, and wait a while for the running handlers."""
+        loop = self.here.cluster.loop
+        if self._catching_up is not None:
+            self._catching_up.cancel()
+        self.is_open, deadline = False, loop.time() + _DRAIN
+        while self.rules.is_busy and loop.time() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+
+    async def pending(self, *, is_last: bool) -> tuple[dict[int, int], list[Record], int]:
+        """Return the offsets and records to commit, and for how many outputs they stand."""
+        # Outputs need offsets, also unchanged ones: only these let Kafka refuse a former member.
+        due = [it for it in self.held if self.outputs or it.offset != it.committed]
+        offsets = {it.number: it.offset for it in due if it.offset >= 0}
+        if is_last:
+            self._hold([])
+        last: dict[object, Record] = {}
+        for number, (record, _) in enumerate(self.outputs):
+            last[(record.topic.name, record.key) if record.topic.compact else number] = record
+        records, outputs, cluster = list(last.values()), len(self.outputs), self.here.cluster
+        for name, topic in {it.topic.name: it.topic for it in records}.items():
+            if cluster.turns or name not in cluster.topics:
+                await cluster.in_turn(cluster.ensure, topic)
+                # From now on `prepare` refuses such a record, so that only its event fails.
+                for record in records:
+                    cluster.check(record)
+        self.here.mark(it for it in records if it.topic.compact)
+        return offsets, records, outputs
+
+    async def stored(self, offsets: dict[int, int], records: list[Record], outputs: int) -> None:
+        """Learn that Kafka has what `pending` has returned."""
+        for held in self.held:
+            held.committed = offsets.get(held.number, held.committed)
+        self.starts |= offsets
+        done, self.outputs = self.outputs[:outputs], self.outputs[outputs:]
+        self.here.committed(records)
+        for output in done:
+            output.done(True)  # noqa: FBT003
+
+    async def forget(self) -> None:
+        """Give up all partitions, and all that is not committed."""
+        self._hold([])
+        outputs, self.outputs = self.outputs, []
+        for output in outputs:
+            output.done(False)  # noqa: FBT003
+
+
+@final
+class _Session:
+    """The consumer of a group, until it fails or has no members. It runs on a thread."""
+
+    def __init__(self, group: LocalGroup) -> None:
+        self._group, self._cluster = group, group.here.cluster
+        self._name = group.topic.name
+        self._consumer: Any = None
+        self._producer: Any = None
+        self._generation: Any = None
+        self._paused: set[int] = set()
+
+    def run(self) -> None:
+        group, cluster = self._group, self._cluster
+        self._consumer = consumer = cluster.consumer(group.name)
+        try:
+            with cluster.explained(f"cannot read the topic {self._name!r} as {group.name!r}"):
+                if group.is_temporary:
+                    cluster.on_loop(group.assign(list(group.starts)))
+                    consumer.assign(places(self._name, group.starts))
+                else:
+                    consumer.subscribe([self._name], self._assigned, self._revoked, self._lost)
+                self._consume()
+                self._revoked()
+        finally:
+            with suppress(Exception):
+                self._lost()
+            with suppress(Exception):
+                consumer.close()
+            if self._producer is not None:
+                self._producer.purge()
+                self._producer.close()
+
+    def _consume(self) -> None:
+        cluster, consumer = self._cluster, self._consumer
+        full, polled, committed = set[int](), 0.0, 0.0
+        while self._group.members:
+            records: dict[int, list[Any]] = {}
+            if full - self._paused and monotonic() < polled + 0.25:
+                sleep(0.01)  # a pause would throw away what librdkafka has fetched
+            else:
+                for change, numbers in (
+                    (consumer.pause, full - self._paused),
+                    (consumer.resume, self._paused - full),
+                ):
+                    if numbers:
+                        change(places(self._name, dict.fromkeys(numbers, 0)))
+                self._paused = full
+                (found, errors), polled = cluster.poll(consumer), monotonic()
+                if errors:
+                    cluster.topics.pop(self._name, None)  # it may have been deleted
+                    raise kafka.KafkaException(errors[0].error())
+                for number, some in groupby(found, kafka.Message.partition):
+                    records.setdefault(number, []).extend(some)
+            ends = {it.partition: it.offset for it in consumer.position(consumer.assignment())}
+            full = cluster.on_loop(self._group.receive(records, ends))
+            if monotonic() > committed + 2 * TICK:
+                self._commit(is_last=False)
+                committed = monotonic()
+
+    # The consumer calls these three while it is polled or closed.
+
+    def _assigned(self, consumer: Any, given: list[Any]) -> None:
+        numbers = [place.partition for place in given]
+        self._generation, self._paused = consumer.consumer_group_metadata(), set()
+        if new := self._cluster.on_loop(self._group.without_offsets(numbers)):
+            consumer.commit(offsets=new, asynchronous=False)
+        self._cluster.on_loop(self._group.assign(numbers))
+        consumer.assign(given)
+        consumer.resume(given)
+
+    def _revoked(self, *_: object) -> None:
+        self._cluster.on_loop(self._group.drain())
+        self._commit(is_last=True)
+
+    def _lost(self, *_: object) -> None:
+        self._cluster.on_loop(self._group.forget())
+
+    def _commit(self, *, is_last: bool) -> None:
+        group, cluster = self._group, self._cluster
+        offsets, records, outputs = cluster.on_loop(group.pending(is_last=is_last))
+        ours = [] if group.is_temporary else places(self._name, offsets)
+        with cluster.explained(f"cannot commit what {group.name!r} has read of {self._name!r}"):
+            if records:
+                self._transact(ours, records)
+            elif ours:
+                self._consumer.commit(offsets=ours, asynchronous=False)
+        if offsets or records:
+            cluster.on_loop(group.stored(offsets, records, outputs))
+
+    def _transact(self, offsets: list[Any], records: list[Record]) -> None:
+        cluster, patience = self._cluster, self._cluster.settings.patience
+        if self._producer is None:
+            limit = int(1000 * patience)
+            timeouts = {"transaction.timeout.ms": limit, "message.timeout.ms": limit}
+            self._producer = cluster.producer(**timeouts, **{"transactional.id": uuid4().hex})
+            self._producer.init_transactions(patience)
+        producer, failed = self._producer, list[Any]()
+
+        def delivered(error: Any, record: Any) -> None:
+            if error is not None:
+                failed.append(cluster.refusal(record.topic(), error))
+
+        producer.begin_transaction()
+        try:
+            for record in records:
+                while not cluster.is_queued(producer, record, delivered):
+                    producer.poll(TICK)
+            if producer.flush(patience) or failed:
+                raise failed[0] if failed else cluster.error("cannot write a transaction")
+            if offsets:
+                producer.send_offsets_to_transaction(offsets, self._generation, patience)
+            producer.commit_transaction(patience)
+        except Exception:
+            with suppress(kafka.KafkaException):
+                producer.abort_transaction(2)
+            raise
+
+
+@final
+class KafkaMember:
+    """A member of a consumer group on Kafka."""
+
+    def __init__(self, group: LocalGroup, wake: Callable[[], None]) -> None:
+        self.wake: Final = wake
+        self._group = group
+        self._raised: Exception | None = None
+
+    def take(self, *, ahead: bool = False) -> Batch | None:
+        """As `Member.take`. It raises once what keeps the group from reading."""
+        group, found = self._group, None
+        if group.failure is not None and group.failure is not self._raised:
+            self._raised = group.failure
+            raise group.failure
+        if group.is_open and self in group.members:
+            ends = [held.first + len(held.records) for held in group.held]
+            found = group.rules.take(self, ends, group.here.cluster.loop.time(), ahead=ahead)
+        if found is None:
+            group.waiting[self] = None
+            return None
+        held, opens = group.held[found.partition], has_envelopes(group.topic)
+        records = list(islice(held.records, found.first - held.first, found.end - held.first))
+        messages = _Messages([read(record, opens=opens) for record in records])
+        messages.records, messages.place = records, found.partition
+        lease, ids = group.generation * _LEASES + found.lease, [*map(kafka.Message.offset, records)]
+        return Batch(group.topic.name, held.number, found.first, messages, found.tries, lease, ids)
+
+    def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
+        """As `Member.acknowledge`. The next commit stores it."""
+        group, rules, place = self._group, self._group.rules, _messages(batch).place
+        generation, lease = divmod(batch.lease, _LEASES)
+        is_held = generation == group.generation and rules.holds(self, place, lease)
+        for output in outputs:
+            if is_held and not callable(output.publication):
+                group.outputs.append(output)
+                continue
+            if is_held:
+                output.publication()
+            output.done(is_held)
+        if not is_held:
+            return False
+        assigned = Assigned(place, batch.first, batch.first + len(batch.ids), batch.tries, lease)
+        now, held = group.here.cluster.loop.time(), group.held[place]
+        end = batch.first + handled
+        goes_on = rules.acknowledge(self, assigned, end, now, releases=not group.is_open)
+        if (number := rules.acknowledged(place) - held.first) > 0:
+            held.size -= sum([len(held.records.popleft()) for _ in range(number)])
+            held.first += number
+        if group.waiting and not goes_on:
+            group.wake()
+        return goes_on
+
+    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+        """Return the output that writes a message to the topic of dead letters."""
+        record = _messages(batch).records[number]
+        return Output(write_letter(record, batch, number, self._group.name, reason))
+
+    def count_try(self, batch: Batch, number: int) -> Output:
+        """Return the output that counts another try of a message, in this process."""
+        del number
+        return Output(partial(self._group.rules.count_try, _messages(batch).place))
+
+    def leave(self) -> None:
+        """Leave the group. After the last member, the consumer commits and leaves, too."""
+        group = self._group
+        group.members.pop(self, None)
+        group.waiting.pop(self, None)
+        group.rules.leave(self)
+        group.wake()
+
+
+def _messages(batch: Batch) -> _Messages:
+    assert isinstance(batch.messages, _Messages)
+    return batch.messages

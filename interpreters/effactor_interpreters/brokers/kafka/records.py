@@ -1,0 +1,177 @@
+"""Messages as Kafka records that other programs can read and write.
+
+The value is the message and nothing else; all that effactor adds is in headers. Asks and replies
+have the form that Faust uses. Reading never raises: what is not understood stays a plain value,
+and the topic's codec decides whether it is a message.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import msgspec
+
+from effactor._quoting import error_text
+from effactor.topics._broker import Resent, StoredLetter
+from effactor.topics._codecs import Codec, Encoded, Envelope
+from effactor.topics._topic import Key, Topic
+
+if TYPE_CHECKING:
+    from effactor.topics._broker import Batch
+
+TYPE: Final = "effactor-type"
+ORIGIN: Final = "effactor-origin"
+LETTERS: Final = ".dead-letters"
+NONE: Final = Encoded("NoneType", b"null")
+"""What a tombstone is read as."""
+
+_KEY: Final = "effactor-key"
+_ENVELOPE: Final = "Faust-Ag-CorrelationId", "Faust-Ag-ReplyTo", "effactor-source"
+_GROUP, _ID, _REASON, _ITS_KEY = (
+    f"effactor-letter-{it}" for it in ("group", "id", "reason", "key")
+)
+
+
+class Record(NamedTuple):
+    """A record that is still to be written. Without a value it is a tombstone."""
+
+    topic: Topic[Any]
+    value: bytes | None
+    key: bytes | None
+    headers: dict[str, Any]
+    partition: int | None = None
+
+    @property
+    def size(self) -> int:
+        """A little more than its bytes at the server."""
+        headers = sum(len(name) + len(value or "") + 8 for name, value in self.headers.items())
+        return len(self.value or "") + len(self.key or "") + headers + 200
+
+
+class _Wrapped(msgspec.Struct):
+    """Faust's `ReqRepRequest` or `ReqRepResponse`, with our `type`, `error` and `dropped`."""
+
+    value: msgspec.Raw
+    correlation_id: str
+    faust: dict[str, str] = msgspec.field(name="__faust")
+    key: Any = None
+    reply_to: str | None = None
+    type: str = ""
+    error: str | None = None
+    dropped: str = ""
+
+
+def write(topic: Topic[Any], message: Any, key: Key | None, partition: int | None) -> Record:
+    """Encode a message. None in a compact topic is a tombstone."""
+    headers: dict[str, Any] = {_KEY: b"int"} if isinstance(key, int) else {}
+    data = None if key is None else str(key).encode(errors="surrogateescape")
+    if message is None and topic.compact:
+        return Record(topic, None, data, headers, partition)
+    if type(message) is not Envelope:
+        name, value, _ = topic.encode(message)
+    elif message.reply_to or message.source:
+        name, value, _ = topic.encode(message.value)
+        texts = zip(
+            _ENVELOPE, (message.correlation_id, message.reply_to, message.source), strict=True
+        )
+        headers |= {header: text.encode() for header, text in texts if text}
+    else:
+        name, value, _ = topic.codec.encode(message.value)
+        error = None if message.error is None else error_text(message.error)
+        reply = _Wrapped(msgspec.Raw(value), message.correlation_id, {"ns": "@ReqRepResponse"})
+        reply.type, reply.error, reply.dropped = name, error, message.dropped
+        name, value = "", msgspec.json.encode(reply)
+    if name:
+        headers[TYPE] = name.encode()
+    return Record(topic, value, data, headers, partition)
+
+
+def has_envelopes(topic: Topic[Any]) -> bool:
+    """Tell whether the readers of a topic know asks and replies."""
+    return topic.external or Envelope in topic.classes
+
+
+def read(record: Any, *, opens: bool) -> tuple[Any, Key | None]:
+    """Return the message of a record, and its key. With *opens*, it may be an `Envelope`."""
+    value, key, headers = record.value(), record.key(), record.headers()
+    if key is not None:
+        key = key.decode(errors="surrogateescape")
+    if value is None or (opens and b"ReqRepRe" in value):
+        return _read_all(value, key, headers or (), opens=opens)
+    if not headers:
+        return Encoded("", value), key
+    if len(headers) == 1 and headers[0][0] == TYPE:
+        return Encoded(_text(headers[0][1]), value), key
+    return _read_all(value, key, headers, opens=opens)
+
+
+def _read_all(value: bytes | None, key: Any, headers: Any, *, opens: bool) -> tuple[Any, Any]:
+    texts = {name: _text(data) for name, data in headers}
+    if _KEY in texts:
+        with suppress(TypeError, ValueError):
+            key = int(key)
+    others = [header for header in headers if not header[0].startswith("effactor-")]
+    message: Any = NONE if value is None else Encoded(texts.get(TYPE, ""), value, others)
+    if opens and b"ReqRepRe" in message.data:
+        with suppress(ValueError, msgspec.DecodeError, RecursionError):
+            message = _unwrapped(message)
+    correlation_id, reply_to, source = (texts.get(name, "") for name in _ENVELOPE)
+    if opens and type(message) is Encoded and (reply_to or source):
+        message = Envelope(message, correlation_id, reply_to, source=source)
+    return Resent(message, texts[_GROUP], texts.get(_ID, "")) if _GROUP in texts else message, key
+
+
+def _unwrapped(message: Encoded) -> Encoded | Envelope:
+    it = msgspec.json.decode(message.data, type=_Wrapped)
+    if "ReqRepRe" not in it.faust.get("ns", ""):
+        return message
+    value = Encoded(it.type, bytes(it.value), message.headers)
+    error = None if it.error is None else RuntimeError(it.error)
+    return Envelope(value, it.correlation_id, it.reply_to or "", error, it.dropped)
+
+
+def _text(data: bytes | None) -> str:
+    return data.decode(errors="replace") if data else ""
+
+
+# ---------------------------------------------------------------- dead letters
+
+
+def letters_of(name: str) -> Topic[Any]:
+    """Return the compact topic for the dead letters of a topic."""
+    return Topic(name[: 249 - len(LETTERS)] + LETTERS, object, None, 1, Codec(), compact=True)
+
+
+def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str) -> Record:
+    """Return a record as a dead letter. Its key there is its place and its group."""
+    headers, value = dict(record.headers() or ()), record.value()
+    headers.pop(ORIGIN, None)
+    if value is None:
+        headers[TYPE], value, _ = NONE
+    headers |= {_GROUP: group, _ID: batch.id_of(number), _ITS_KEY: record.key()}
+    headers[_REASON] = reason.encode(errors="backslashreplace")
+    key = f"{batch.place_of(number)}/{group}".encode()
+    return Record(letters_of(batch.topic), value, key, headers)
+
+
+def read_letter(record: Any) -> StoredLetter | None:
+    """Describe a record of a topic of dead letters; None if it is none."""
+    headers = dict(record.headers() or ())
+    with suppress(KeyError, ValueError):
+        name, reason, data = _text(headers[_ID]), _text(headers[_REASON]), headers[_ITS_KEY]
+        topic, partition, _ = name.split("/")
+        key = None if data is None else _text(data)
+        resent, key = _read_all(record.value(), key, record.headers(), opens=False)
+        time = datetime.fromtimestamp(record.timestamp()[1] / 1000, UTC)
+        about = topic, int(partition), _text(headers[_GROUP]), name, reason
+        return StoredLetter(*about, key, resent.message, time, _text(record.key()))
+    return None
+
+
+def resent(record: Any, letter: StoredLetter) -> Record:
+    """Return the record that gives a dead letter back to its group."""
+    headers = {name: data for name, data in record.headers() if name != _REASON}
+    topic: Topic[Any] = Topic(letter.topic, object, None, 1, Codec())
+    return Record(topic, record.value(), headers.pop(_ITS_KEY), headers, letter.partition)
