@@ -84,7 +84,7 @@ def worker(target: str, level: str) -> int:
     effactor worker examples.agent -l info
 
     Ctrl-C or SIGTERM starts a graceful shutdown: the agents finish their current events. A second
-    signal stops the worker at once.
+    signal stops the worker at once. If an agent ends for good, the worker stops with status 1.
     """  # noqa: D301 - \b is click's mark for lines to keep
     show_log(level)
     app = _app_of(target)

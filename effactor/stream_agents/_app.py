@@ -6,19 +6,22 @@ import asyncio
 import os
 import re
 from contextlib import asynccontextmanager, suppress
+from datetime import UTC, tzinfo
+from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
 
-from typing_extensions import override
+from typing_extensions import TypeVar, override
 
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
-from effactor.programs._typevars import A, R, V
+from effactor.programs._typevars import R, V
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._instances import yields
 from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
+from effactor.stream_agents._timers import Call, cron, every
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
 from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries
@@ -37,6 +40,8 @@ if TYPE_CHECKING:
     from effactor.stream_agents._streams import StreamT
 
 
+C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
+
 _ID: Final = re.compile(r"[A-Za-z0-9._:=-]{1,100}")
 
 
@@ -49,7 +54,7 @@ class App:
 
     Args:
         id: Name of the application. All its workers have the same id.
-        broker: The broker that carries the events. None uses the URL in the environment variable
+        broker: The broker that carries the events, or its URL. None uses the URL in the variable
             `EFFACTOR_BROKER`, or else a broker in memory that exists as long as the app runs.
         ask_timeout: Default timeout of asks, in seconds.
         value_serializer: The default format of values in topics: "json", "text" or "raw".
@@ -62,7 +67,7 @@ class App:
         self,
         id: str,  # noqa: A002 - the name that Faust has for it
         *,
-        broker: Broker | None = None,
+        broker: Broker | str | None = None,
         ask_timeout: float = 30.0,
         value_serializer: Any = "json",
         lease: float = 60.0,
@@ -71,18 +76,19 @@ class App:
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
             what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
             raise ValueError(f"App: id must be {what}, got {quoted(id)}")
-        check_type("App", "broker", broker, Broker | None, "a Broker")
+        check_type("App", "broker", broker, Broker | str | None, "a Broker or its URL")
         self.id: Final = id
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
         self.lease: Final = number("App", "lease", lease, above=True)
         self.renames: Final = renames
-        self._broker = broker or _broker_of(os.environ.get("EFFACTOR_BROKER", ""))
+        broker = broker or os.environ.get("EFFACTOR_BROKER", "")
+        self._broker = _broker_of(broker) if isinstance(broker, str) else broker
         self._value_type = value_serializer
         self.partitions: Final[dict[str, int]] = {}  # how many topics need, by name
         self.tables: Final = Tables(id)
         self.Table: Final = self.tables.table
-        self._tasks: list[tuple[str, Callable[[], Awaitable[Any]]]] = []
+        self._tasks: list[tuple[str, Call]] = []
         self._system: AppSystem | None = None
 
     # ------------------------------------------------------------ definitions
@@ -162,7 +168,11 @@ class App:
         A value that the function yields goes to the sinks first, and then to the sender as the
         reply, if there is one. An event is acknowledged when the function takes the next event. If
         the function raises an exception, it is called again. A sender gets the exception. An event
-        without a sender is delivered again, and is a dead letter after its last try.
+        without a sender is delivered again, and is a dead letter after its last try. A function
+        that fails before it has an event is called again and again, after up to 10 seconds.
+
+        An event takes effect as a whole or not at all: its changes of tables, and what it yields
+        to topics or sends with `send` and `cast`. Asks, replies and other sinks do not wait.
 
         Args:
             topic: The topic to read; None for a new topic with the name of the agent.
@@ -200,44 +210,69 @@ class App:
         return define
 
     @overload
-    def task(self, function: Callable[[], Awaitable[A]]) -> Callable[[], Awaitable[A]]: ...
+    def task(self, function: C) -> C: ...
     @overload
-    def task(self) -> Callable[[Callable[[], Awaitable[A]]], Callable[[], Awaitable[A]]]: ...
-    def task(self, function: Any = None) -> Any:
-        """Call an async function when the app has started: `@app.task` or `@app.task()`."""
-        if function is None:
-            return self.task
-        self._tasks.append((self._task_of("app.task", function), function))
-        return function
+    def task(self, *, on_leader: bool = False) -> Callable[[C], C]: ...
+    def task(self, function: Any = None, *, on_leader: bool = False) -> Any:
+        """Call an async function when the app has started: `@app.task` or `@app.task()`.
 
-    def timer(
-        self, interval: float
-    ) -> Callable[[Callable[[], Awaitable[Any]]], Callable[[], Awaitable[Any]]]:
-        """Call an async function every *interval* seconds. Calls never overlap."""
+        With *on_leader*, a worker calls it only if it is the leader when it starts. See `timer`.
+        """
+        define: Callable[[Any], Any] = self._calling(
+            "app.task", lambda call: call(), on_leader=on_leader
+        )
+        return define if function is None else define(function)
+
+    def timer(self, interval: float, *, on_leader: bool = False) -> Callable[[C], C]:
+        """Call an async function every *interval* seconds. The calls of a worker never overlap.
+
+        Args:
+            interval: Seconds from the start of one call to that of the next.
+            on_leader: Whether only one worker, the leader, calls it. If the leader stops, is killed
+                or pauses, another worker takes over. Then a call may be left out or repeated.
+        """
         number("app.timer", "interval", interval, above=True)
+        return self._calling("app.timer", partial(every, interval), on_leader=on_leader)
 
-        def define(function: Callable[[], Awaitable[Any]]) -> Callable[[], Awaitable[Any]]:
-            name = self._task_of("app.timer", function)
+    def crontab(
+        self, expression: str, *, timezone: tzinfo | str = UTC, on_leader: bool = False
+    ) -> Callable[[C], C]:
+        """Call an async function at the times of a cron expression. It needs the extra `cron`.
 
-            async def repeat() -> None:
-                clock = asyncio.get_running_loop().time
-                due = clock() + interval
-                while True:
-                    await asyncio.sleep(max(0, due - clock()))
-                    due = max(due, clock()) + interval
-                    await self.connected().reported(name, function)
+        Times that pass while the last call runs, or while no worker does, are left out.
 
-            self._tasks.append((name, repeat))
+        Args:
+            expression: Minute, hour, day of the month, month and day of the week: "30 6 * * MON".
+            timezone: The time zone of these, or its name, such as "Europe/Paris".
+            on_leader: See `timer`.
+
+        Raises:
+            ValueError: If the expression is wrong or never matches, or the time zone is unknown.
+        """
+        return self._calling("app.crontab", cron(self, expression, timezone), on_leader=on_leader)
+
+    def _calling(
+        self, where: str, schedule: Callable[[Call], Awaitable[Any]], *, on_leader: bool
+    ) -> Callable[[C], C]:
+        """Return a decorator that lets *schedule* call a function while the app runs."""
+
+        def define(function: C) -> C:
+            if yields(where, function):
+                hint = "use `async def` without yield"
+                raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
+            name, place = self.name_of(function), len(self._tasks)  # names may repeat
+
+            async def run() -> None:
+                here = self.connected()
+                call: Call = function
+                if on_leader:
+                    call = partial(here.leader.claim, f"{name} {place}", function)
+                await schedule(partial(here.reported, name, call))
+
+            self._tasks.append((name, run))
             return function
 
         return define
-
-    def _task_of(self, where: str, function: Any) -> str:
-        """Return the name of a function that is awaited."""
-        if yields(where, function):
-            hint = "use `async def` without yield"
-            raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
-        return self.name_of(function)
 
     def name_of(self, function: Any) -> str:
         """Return the qualified name of a function, with the app's id in place of `__main__`."""
@@ -318,6 +353,9 @@ class App:
 
         Args:
             show: A function that is called regularly with the number of handled events.
+
+        Raises:
+            ActorStopped: If an agent has ended for good. The app has then stopped, too.
         """
         await self.start()
         here, stops = self.connected(), asyncio.Event()
@@ -328,11 +366,13 @@ class App:
 
         with here.system.world.signals(signalled):
             here.system.log.info("%r runs %s", self, ", ".join(self.agents) or "no agents")
-            while not stops.is_set():
+            while not (stops.is_set() or here.ended):
                 show(sum(instance.handled for instance in here.instances))
                 with suppress(TimeoutError):
                     await asyncio.wait_for(stops.wait(), 0.2)
         await self.stop()
+        if here.ended:
+            raise here.ended
 
     async def __aenter__(self) -> Self:
         """Start the app."""

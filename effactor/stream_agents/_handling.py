@@ -31,6 +31,11 @@ class Handling:
         self.outputs: list[Output] = []  # what is published with its acknowledgement
         HANDLED.set(self)
 
+    @property
+    def is_suspect(self) -> bool:
+        """Whether it has failed together with others, so that it must not be put in a list."""
+        return self.number <= self.intake.singly
+
     def check(self) -> None:
         """Raise what `count` would raise now."""
 

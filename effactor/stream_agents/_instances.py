@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_orig
 from effactor._quoting import quoted
 from effactor.errors import MessageDropped
 from effactor.programs._typevars import R, V
+from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._handling import agents_event
-from effactor.stream_agents._intake import Attempts, Intake
+from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
 
@@ -111,24 +112,15 @@ class Instance:
 
     async def run(self) -> None:
         """Call the function until it returns, and after each failure again."""
-        agent, first = self.agent, self._first
+        agent, attempts = self.agent, Attempts(self.agent.name, self._read, self._call)
         agent.running += 1
-        why = "its function has returned"
         try:
-            await Attempts(agent.name, self._read, self._call).run()
-            if not first.is_over:
-                so = "so the agent handles no more events in this process"
-                log = first.system.log
-                log.warning("the function of the agent %s has returned, %s", agent.name, so)
-        except Exception as error:
-            why = f"its function failed: {quoted(error)}"
-            raise
+            await attempts.run()
         finally:
             agent.running -= 1
-            is_over = first.is_over
-            first.leave()
-            if not is_over:
-                agent.has_ended(why)
+            self._first.leave()
+            if attempts.why:
+                agent.has_ended(attempts.why)
 
     async def _call(self) -> None:
         """Call the function once."""

@@ -15,6 +15,9 @@ What holds at all times:
   sent at once, not with the acknowledgement, so an event that comes again may be replied to again.
 - After a failure `taken` goes back to `handled`, and the function is called anew (`Attempts`).
   Events whose senders all got the error do not come again.
+- A list of `stream.batch` is handled like one event. A broker acknowledges atomically only within a
+  partition, so a list has events of one partition. While it is collected, batches of others are set
+  aside, without numbers. They count towards its size, and their own lists follow without a wait.
 - The broker may have given the rest of a batch to another member. Then the batch is dropped here.
 
 What was rejected:
@@ -22,6 +25,8 @@ What was rejected:
 - An acknowledgement for each event: with a server it costs a call each. They are sent at the end of
   a batch, when the loop waits, or with the first event that is handled after `_QUICK` seconds.
 - Publishing at once what an event yields: an event that comes again would publish it twice.
+- Lists that mix partitions: nothing tells which change belongs to which event, so a crash between
+  two acknowledgements would lose changes, or repeat them.
 - Building on the runtime's `Membership`, which also counts the messages of batches. It reads one
   topic, never goes back, and acknowledges at once and without outputs. Nearly each of its methods
   would need a hook that only this class uses.
@@ -29,10 +34,8 @@ What was rejected:
 
 from __future__ import annotations
 
-from asyncio import CancelledError, current_task
 from collections import deque
-from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import uuid4
 
@@ -46,8 +49,8 @@ from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
-    from asyncio import Future, Task
-    from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
+    from asyncio import Future, Task, TimerHandle
+    from collections.abc import Awaitable, Iterator, Mapping
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch
@@ -101,69 +104,6 @@ class Asks:
         return topic.app.connected().replies.send(ask.reply_to, reply, topic.parts[0].codec)
 
 
-@contextmanager
-def own_cancellation() -> Generator[None]:
-    """Let only a cancellation of this task end it, and not one of what it awaits."""
-    try:
-        yield
-    except CancelledError as error:
-        task = current_task()
-        if task is None or task.cancelling():
-            raise
-        raise RuntimeError("a task or future that the function awaited was cancelled") from error
-
-
-@dataclass(eq=False, repr=False)
-class Attempts:
-    """Calls a function that handles the events of an intake."""
-
-    name: str
-    intake: Callable[[], Intake]  # a function, because `group_by` makes the agent read another
-    function: Callable[[], Awaitable[None]]
-    _failed_at: object = None  # the event of the last failure, or how many were handled before it
-    _tries: Any = None  # since then
-
-    async def run(self) -> None:
-        """Call the function until it returns, or has used up its tries without an event."""
-        while True:
-            try:
-                with own_cancellation():
-                    await self.function()
-                intake = self.intake()
-                intake.acknowledge(intake.taken, at_once=True)
-                return
-            except Exception as error:
-                await self._failed(error)
-            if self.intake().is_over:
-                return
-
-    async def _failed(self, error: Exception) -> None:
-        """Tell those who asked; let the other events come again, or give them up."""
-        intake = self.intake()
-        events = intake.unhandled()
-        if intake.fail(error) and events:  # their senders decide whether to ask again
-            intake.acknowledge(intake.taken)
-            return
-        first = events[0][1].id_of(events[0][2]) if events else intake.handled
-        if self._failed_at != first:
-            self._failed_at, self._tries = first, intake.tries()
-        what = f"handling {first}" if events else "its function"
-        seconds = self._tries.failed(self.name, what, error)
-        if seconds is not None:
-            longest = intake.topic.app.connected().longest_pause
-            if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
-                events[0][0].again(*events[0][1:])
-            intake.go_back()
-            return
-        if not events:
-            raise error
-        self._failed_at = None  # the event keeps its id if it is sent again
-        for member, batch, number in events:
-            reason = self._tries.reason(batch.id_of(number))
-            member.give_up(batch, number, batch.messages[number][0], self.name, reason)
-        intake.acknowledge(intake.taken, at_once=True)
-
-
 _WRAPPED: Final = frozenset({Encoded, Envelope, Resent})
 
 _QUICK: Final = 0.1
@@ -178,8 +118,13 @@ class Taken(NamedTuple):
 
     member: Any  # the runtime's `Deliveries`
     batch: Batch
-    start: int
-    end: int
+    start: int = 0
+    end: int = 0
+
+    @property
+    def place(self) -> object:
+        """What the batches have in common that can be acknowledged together."""
+        return self.member, self.batch.partition, self.batch.lease
 
 
 @final
@@ -226,6 +171,14 @@ class Intake:
         self._since = 0.0  # when the event began that is handled
         self._open: deque[Taken] = deque()
         self._reading: Taken | None = None
+        self.singly: int = 0  # up to this number, events have failed together, and now come alone
+        self.listed: list[Any] = []  # the list that is collected
+        self._size = 0  # of lists; 0 if the loop takes no lists
+        self._message: Any = None  # the last event of a list
+        self._aside: list[Taken] = []
+        self._timer: TimerHandle | None = None
+        self._hurries = False  # whether the list is due as it is
+        self.broken: Exception | None = None  # the last error of the broker
         self._waiter: Future[Iterator[Any] | None] | None = None
         self._lease = lease = topic.app.lease
         self.rules: Final = rules
@@ -240,7 +193,7 @@ class Intake:
 
     def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None:
         """Return an iterator of the events that are there, or wait for some; None at the end."""
-        if self._has_more():
+        if self._has_more() or self._is_due():
             return self._there()
         if self._is_ending:
             return None
@@ -267,15 +220,29 @@ class Intake:
                 if self.taken < taken.start:  # another member has got those before
                     self.taken = self.handled = taken.start
                 return taken
+        while True:
+            for each in self._aside:
+                if not self.listed or each.place == self._open[-1].place:
+                    self._aside = [other for other in self._aside if other is not each]
+                    self._since, end = self._clock(), self.taken + len(each.batch.messages)
+                    self._open.append(Taken(each.member, each.batch, self.taken, end))
+                    return self._open[-1]
+            if self._is_due() or not self._take():
+                return None
+
+    def _take(self) -> bool:
+        """Get a batch from the broker, and set it aside; return whether there was one."""
         for turn, member in enumerate(self._members, 1):
-            batch = member.take(ahead=True, pauses=not (self.is_kept or self._ends))
+            try:
+                batch = member.take(ahead=True, pauses=not (self.is_kept or self._ends))
+            except Exception as error:
+                self.broken = error
+                raise
             if batch is not None:
                 self._members = self._members[turn:] + self._members[:turn]
-                self._since = self._clock()
-                taken = Taken(member, batch, self.taken, self.taken + len(batch.messages))
-                self._open.append(taken)
-                return taken
-        return None
+                self._aside.append(Taken(member, batch))
+                return True
+        return False
 
     def _there(self) -> Iterator[Any]:
         if not self._has_more():
@@ -295,14 +262,16 @@ class Intake:
                 message = opened[0]
             if tries and self.taken == start + 1 and self._is_given_up(reading, message):
                 continue
-            self._begin(message)
+            if self._size:
+                self._message = message
+            else:
+                self._begin(message, reading.batch, self.taken - 1 - start)
             yield message
 
-    def _begin(self, message: Any) -> None:
-        """Let this task handle the event that was taken last."""
+    def _begin(self, message: Any, batch: Batch, number: int) -> None:
+        """Let this task handle what it has taken, up to the event of this number in a batch."""
         outer = None if self.is_kept else agents_event()
         if self._has_tables:
-            batch, number, _ = self.last()
             now, name = self.system.world.now(), batch.place_of(number)
             group = "" if self._ends else self.group
             event: Handling = Changes(message, now, name, group, concurrency=self.concurrency)
@@ -354,6 +323,48 @@ class Intake:
         self.acknowledge(self.handled, at_once=True)
         return True
 
+    # ------------------------------------------------------------ lists
+
+    def lists(self, items: Iterator[Any], *, size: int, within: float | None) -> Iterator[Any]:
+        """Add the items that are there to the list, and yield it whenever it is due."""
+        while True:
+            self._size = size
+            for item in items:
+                if within is not None and not self.listed:
+                    self._timer = self.system.loop.call_later(within, self._hurry)
+                self.listed.append(item)
+                if len(self.listed) == size or self.taken <= self.singly:
+                    break
+            else:
+                if self._has_more() or not self._is_due():
+                    return
+            made, last = self._end_list(), self.unhandled()[-1]
+            self._begin(self._message, *last[1:])
+            yield made
+
+    def _is_due(self) -> bool:
+        if not self.listed:
+            return False
+        waiting = len(self.listed) + sum(len(each.batch.messages) for each in self._aside)
+        return self._hurries or self._is_ending or waiting >= self._size
+
+    def _hurry(self) -> None:
+        self._hurries = True
+        self._wake()
+
+    def _end_list(self) -> list[Any]:
+        if self._timer is not None:
+            self._timer.cancel()
+        made, self.listed, self._hurries = self.listed, [], bool(self._aside)
+        return made
+
+    def reopened(self) -> Intake:
+        """Serve a new loop, which may take no lists."""
+        self._size = 0
+        if self.listed:
+            self.go_back()
+        return self
+
     # ------------------------------------------------------------ what has been handled
 
     def acknowledge(self, handled: int, *, at_once: bool = False) -> None:
@@ -388,15 +399,29 @@ class Intake:
             least: How many events there must be of a batch. With 0, its lease begins anew.
         """
         while self._open and self.handled >= self._open[0].start + least:
-            member, batch, start, end = first = self._open[0]
+            before = [self._open.popleft()]
+            while self._open and self._open[0].start < self.handled:
+                if self._open[0].place != before[0].place:
+                    break
+                before.append(self._open.popleft())
+            member, batch, start, end = current = before.pop()
             last = min(self.handled, end)
             outputs = [output for number, output in self._outputs if number <= last]
             self._outputs = [each for each in self._outputs if each[0] > last]
-            if member.acknowledge(batch, last - start, outputs):
+            # The last one first: those before it must not be acknowledged without the outputs.
+            goes_on = member.acknowledge(batch, last - start, outputs)
+            for each in before:
+                member.acknowledge(each.batch, len(each.batch.messages))
+            if goes_on:
+                self._open.appendleft(current)
                 return
-            self._open.popleft()
-            if first is self._reading:
-                self._reading = None  # another member gets the others, if there are some
+            if current is self._reading:
+                self._reading = None
+            if last < end:  # another member gets the others, and all that follow them
+                self._aside = [each for each in self._aside if each.place != current.place]
+                self._open = deque(each for each in self._open if each.place != current.place)
+                if self.listed:
+                    self.go_back()
 
     def skip(self) -> None:
         """Skip the last event. Its sender gets no reply."""
@@ -412,11 +437,14 @@ class Intake:
         return everybody
 
     def _forget(self) -> None:
+        self._end_list()
         while self._events:
             self._events.popleft().forget()
 
     def go_back(self) -> bool:
         """Take the events again that have not been handled, unless another member has them now."""
+        self._forget()
+        self.asks.waiting.clear()
         self.taken, self._reading, self._since = self.handled, None, self._clock()
         self._send(least=0)
         return not self.is_over

@@ -5,16 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final, overload
 
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
+from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._handling import send
-from effactor.stream_agents._intake import Attempts, Intake
+from effactor.stream_agents._intake import Intake
 from effactor.streams._sources import Wait
+from effactor.streams._steps import Map
 from effactor.streams._stream import Running, Stream, a_plain_function, unacknowledged
 from effactor.streams._windows import part_of
 
@@ -93,7 +95,8 @@ class StreamT(Stream[V_co]):
         self._steps = steps
 
     def _open(self) -> Intake:
-        return self._from if isinstance(self._from, Intake) else Intake(self.topic, self._from)
+        source = self._from
+        return source.reopened() if isinstance(source, Intake) else Intake(self.topic, source)
 
     @property
     def source(self) -> StreamT[Any]:
@@ -103,6 +106,39 @@ class StreamT(Stream[V_co]):
     def events(self) -> StreamT[Event[V_co]]:
         """Return the same stream with `Event` objects, which have the key and the topic."""
         return self._then(lambda intake, items: map(partial(Event, intake), items))
+
+    def items(self) -> StreamT[tuple[Key | None, V_co]]:
+        """Return the same stream with pairs: `async for key, value in stream.items()`."""
+        return self._then(lambda intake, items: ((intake.last()[2], item) for item in items))
+
+    @override
+    def batch(self, size: int, *, within: float | None = None) -> Stream[list[V_co]]:
+        """Collect events into lists. A list takes effect as a whole, as one event does.
+
+        A list has events of one partition. If the agent fails for it, its events come again at
+        once, each in a list of its own.
+
+        Args:
+            size: The most events in a list. Lists are shorter if the events that wait in several
+                partitions together are so many.
+            within: Seconds after which an incomplete list is returned, counted from its first
+                event; None for no limit.
+
+        Raises:
+            ValueError: If *size* is below 1, or *within* not above 0.
+        """
+        super().batch(size, within=within)  # which checks the arguments
+        # A plain stream, because steps such as `events` and `group_by` need single events.
+        return Map(self._then(partial(Intake.lists, size=size, within=within)), list)
+
+    @overload
+    def take(self, number: int) -> Stream[V_co]: ...
+    @overload
+    def take(self, number: int, within: float | None) -> Stream[list[V_co]]: ...
+    @override
+    def take(self, number: int, within: Any = ...) -> Stream[Any]:
+        """With *within*, the same as `batch`; without it, only the first *number* events."""
+        return super().take(number) if within is ... else self.batch(number, within=within)
 
     # `map` and `filter` are separate steps. This is faster, and the sender of an ask is informed if
     # its event is left out.
@@ -172,7 +208,9 @@ class StreamT(Stream[V_co]):
                 opened[0].leave()
 
         def taken() -> Callable[[], object]:
-            return partial(opened[0].acknowledge, opened[0].taken) if opened else unacknowledged()
+            if not opened or opened[0].listed:
+                return unacknowledged()
+            return partial(opened[0].acknowledge, opened[0].taken)
 
         def event() -> object:
             return None if is_over else (opened and opened[0].event) or 0

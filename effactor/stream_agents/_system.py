@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 from functools import cached_property
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Final, final
 
+from effactor.errors import ActorStopped
+from effactor.stream_agents._attempts import own_cancellation
 from effactor.stream_agents._instances import Instance
-from effactor.stream_agents._intake import own_cancellation
 from effactor.stream_agents._replies import Replies
+from effactor.stream_agents._timers import Call, Leader
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Iterable
 
     from effactor.stream_agents._app import App
     from effactor.topics._broker import Broker
@@ -27,8 +29,10 @@ class AppSystem:
         self.system: Final = system_of(ActorSystem(app.id, broker=broker, renames=app.renames))
         self.system.bind()
         self.has_begun: bool = False  # if not, it only asks others
+        self.is_stopping: bool = False
         self.longest_pause: float = inf  # between two tries of an event
         self.instances: list[Instance] = []  # of the agents
+        self.ended: ActorStopped | None = None  # about the first agent that has ended for good
         self._app = app
         self._agents: set[asyncio.Task[None]] = set()
         self._others: set[asyncio.Task[None]] = set()  # tasks, timers and what sends events on
@@ -38,7 +42,12 @@ class AppSystem:
         """The asks of this process that wait for replies."""
         return Replies(self.system, self._app.id, self._app.partitions)
 
-    async def start(self, tasks: Iterable[tuple[str, Callable[[], Awaitable[Any]]]]) -> None:
+    @cached_property
+    def leader(self) -> Leader:
+        """What decides whether this worker makes the calls with `on_leader`."""
+        return Leader(self._app)
+
+    async def start(self, tasks: Iterable[tuple[str, Call]]) -> None:
         """Start the agents and some tasks."""
         self.has_begun = True
         self.system.enter()  # so that `async for` knows where to run streams
@@ -53,14 +62,15 @@ class AppSystem:
         for name, function in tasks:
             self.run(name, function)
 
-    def run(self, name: str, call: Callable[[], Awaitable[Any]], *, agent: bool = False) -> None:
+    def run(self, name: str, call: Call, *, agent: bool = False) -> asyncio.Task[None]:
         """Let something run until the app stops. Only an *agent* may finish its work then."""
         among = self._agents if agent else self._others
         task = asyncio.create_task(self.reported(name, call), name=name)
         among.add(task)
         task.add_done_callback(among.discard)
+        return task
 
-    async def reported(self, name: str, function: Callable[[], Awaitable[Any]]) -> None:
+    async def reported(self, name: str, function: Call) -> None:
         """Call an async function, and report what it raises."""
         self.system.enter()
         try:
@@ -71,8 +81,14 @@ class AppSystem:
             context = {"message": message, "exception": error, "future": asyncio.current_task()}
             asyncio.get_running_loop().call_exception_handler(context)
 
+    def has_ended(self, name: str, why: str) -> None:
+        """Learn that an agent, or a part of one, has ended while the app runs."""
+        self.system.log.error("%s handles no more events in this process: %s", name, why)
+        self.ended = self.ended or ActorStopped(name, None, f"has ended, because {why}")
+
     async def stop(self, timeout: float | None) -> None:
         """Stop the tasks, then the agents, then the system."""
+        self.is_stopping = True
         try:
             await _end(self._others, 0)
             for loop in list(self.system.topics.loops):  # over events, also those of code elsewhere

@@ -34,8 +34,10 @@ class Record:
     """
 
     @override
-    def __init_subclass__(cls) -> None:
-        """Make a dataclass of the subclass."""
+    def __init_subclass__(cls, *, serializer: str = "json") -> None:
+        """Make a dataclass of the subclass. The only *serializer* is "json"."""
+        if serializer != "json":
+            raise ValueError(f'{cls.__name__}: serializer must be "json", got {quoted(serializer)}')
         super().__init_subclass__()
         for name in get_annotations(cls):
             if name not in cls.__dict__:

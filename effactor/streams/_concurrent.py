@@ -266,19 +266,25 @@ class Batches(After[A_co, E_co, F_co]):
         def pull() -> Do[Iterator[Any] | None, Any, Any]:
             nonlocal items
             batch: list[Any] = []
-            while True:
-                batch += islice(items, self.size - len(batch))
-                if len(batch) == self.size:
-                    break
+            is_full = fill(batch)
+            while not is_full:
                 more = yield from (run.pull if self.within is None else soon(batch))
                 if more is None:
                     break
                 items = more
-                batch += islice(items, self.size - len(batch))
+                is_full = fill(batch)
                 if not batch:
                     return iter(())  # so that the last list is acknowledged before a longer wait
             yield from forks.stop(_TIME)
             return iter((batch,)) if batch else None
+
+        def fill(batch: list[Any]) -> bool:
+            if not batch:
+                batch += islice(items, 1)
+                if batch and getattr(run.event(), "is_suspect", False):  # of an agent's `Handling`
+                    return True
+            batch += islice(items, self.size - len(batch))
+            return len(batch) == self.size
 
         @program
         def soon(batch: list[Any]) -> Do[Iterator[Any] | None, Any, Any]:

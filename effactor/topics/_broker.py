@@ -194,6 +194,9 @@ class Member(Protocol):
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """Acknowledge the first *handled* messages of a batch.
 
+        To acknowledge several batches of a partition atomically, a consumer calls this for the last
+        one, with all outputs, and at once for those before it. That never moves the group back.
+
         Args:
             batch: The batch.
             handled: The number of messages.

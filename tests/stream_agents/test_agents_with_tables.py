@@ -76,20 +76,6 @@ def test_an_event_sees_what_those_before_it_have_changed(world: World) -> None:
     assert world.run(body) == {"a": 10}
 
 
-async def test_whoever_handles_a_batch_cannot_change_tables(world: World) -> None:
-    app = App("bank")
-    sums = app.Table("sums", default=int)
-
-    @app.agent(name="books")
-    async def books(stream: StreamT[int]) -> None:
-        async for values in stream.batch(2):
-            sums["a"] += sum(values)
-
-    async with app:
-        with pytest.raises(RuntimeError, match="table 'sums'"):
-            await books.join([1, 2])
-
-
 async def test_an_agent_with_concurrency_only_reads_tables(world: World) -> None:
     app = App("bank")
     sums = app.Table("sums", default=int)

@@ -134,7 +134,7 @@ def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: 
             async for value in stream.take(1):
                 yield value
 
-        async with app:
+        async with app if returns else app.test_context():  # where the tries to start end
             began = clock()
             found = await asyncio.gather(*map(ends.ask, (1, 2)), return_exceptions=True)
         assert clock() - began < 10

@@ -174,29 +174,6 @@ def test_apps_with_equal_agents_get_all_events_each(world: World) -> None:
     assert world.run(body) == [(name, order) for name in ("audit", "billing") for order in range(3)]
 
 
-def test_a_batch_whose_handler_failed_comes_again_whole(world: World) -> None:
-    """Also after the restart, the agent reads batches."""
-
-    async def body(_: ActorSystem) -> list[list[int]]:
-        app, got = App("batches"), list[list[int]]()
-
-        @app.agent(name="stores")
-        async def stores(stream: StreamT[int]) -> None:
-            async for values in stream.batch(3):
-                got.append(values)
-                if len(got) == 1:
-                    raise ValueError(values)
-
-        async with app:
-            for value in range(6):
-                await stores.cast(value)
-                await asyncio.sleep(0.01)
-            await until(lambda: len(got) == 3)
-        return got
-
-    assert world.run(body) == [[0, 1, 2], [0, 1, 2], [3, 4, 5]]
-
-
 def test_what_a_stopped_worker_has_not_handled_goes_to_another(world: World) -> None:
     async def body(_: ActorSystem) -> list[Any]:
         broker, got = MemoryBroker(), list[Any]()
@@ -430,7 +407,7 @@ def test_an_agent_that_returns_has_handled_its_event(
 
     assert world.run(body) == ([("first", 1), ("second", 2)], [])
     if world.name == "live":
-        assert caplog.text.count("has returned, so the agent handles no more events") == 1
+        assert caplog.text.count("no more events in this process: its function has returned") == 1
 
 
 def test_events_of_an_account_are_brought_together(world: World) -> None:

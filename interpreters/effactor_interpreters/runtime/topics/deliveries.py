@@ -147,9 +147,14 @@ class Deliveries:
             self._letters.setdefault((id(batch), number), (batch, output))
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
-        """As `Member.acknowledge`, with the dead letters among the messages."""
+        """As `Member.acknowledge`, with the dead letters among these messages and those before."""
         if self._letters:
-            due = [key for key in self._letters if key[0] == id(batch) and key[1] < handled]
+            due = [
+                (name, number)
+                for (name, number), (of, _) in self._letters.items()
+                if (of.partition, of.lease) == (batch.partition, batch.lease)
+                and (number < handled if of is batch else of.first < batch.first)
+            ]
             outputs = *outputs, *(self._letters.pop(key)[1] for key in due)
         return self._member.acknowledge(batch, handled, outputs)
 

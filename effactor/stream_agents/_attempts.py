@@ -1,0 +1,112 @@
+"""`Attempts`: calls the function of an agent again after each failure, and reports its end.
+
+What follows a failure depends on the events that the function had taken and not handled:
+
+- Several: nobody knows which one is bad. They come again at once, one by one, and no try counts.
+- One: its sender gets the error. Without a sender it comes again, until it is a dead letter.
+- None: the function cannot start, perhaps for want of its database. It is called again for ever.
+  Only errors of the broker use up the tries, because a member that it has ended never recovers.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError, current_task
+from contextlib import contextmanager
+from dataclasses import dataclass
+from math import inf
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Generator
+
+    from effactor.stream_agents._intake import Intake
+
+_FIRST_PAUSE: Final = 0.1
+_LONGEST_PAUSE: Final = 10.0
+"""Seconds between the calls of a function that cannot start. They double from the first on."""
+
+
+@contextmanager
+def own_cancellation() -> Generator[None]:
+    """Let only a cancellation of this task end it, and not one of what it awaits."""
+    try:
+        yield
+    except CancelledError as error:
+        task = current_task()
+        if task is None or task.cancelling():
+            raise
+        raise RuntimeError("a task or future that the function awaited was cancelled") from error
+
+
+@dataclass(eq=False, repr=False)
+class Attempts:
+    """Calls a function that handles the events of an intake."""
+
+    name: str
+    intake: Callable[[], Intake]  # a function, because `group_by` makes the agent read another
+    function: Callable[[], Awaitable[None]]
+    why: str = ""  # why it has ended for good, unless that was the end of its app
+    _failed_at: object = None  # the event of the last failure, or how many were handled before it
+    _tries: Any = None  # since then
+    _pause: float = 0.0
+
+    async def run(self) -> None:
+        """Call the function until it returns, ends for good, or the app stops."""
+        here, why = self.intake().topic.app.connected(), "it was cancelled"
+        try:
+            while True:
+                try:
+                    with own_cancellation():
+                        await self.function()
+                    self.intake().acknowledge(self.intake().taken, at_once=True)
+                    why = "its function has returned"
+                    return
+                except Exception as error:
+                    why = f"its function failed: {quoted(error)}"
+                    await self._failed(error)
+                if self.intake().is_over:
+                    return
+        finally:
+            if not (here.is_stopping or self.intake().is_over):
+                self.why = why
+                here.has_ended(self.name, why)
+                self.intake().leave()
+
+    async def _failed(self, error: Exception) -> None:
+        """Tell those who asked; let the other events come again, or give them up."""
+        intake = self.intake()
+        events, log = intake.unhandled(), intake.system.log
+        if len(events) > 1 and intake.handled >= intake.singly:
+            text = "%s: %d events failed together, and are tried one by one: %s"
+            log.warning(text, self.name, len(events), quoted(error))
+            intake.singly = intake.taken
+            intake.go_back()
+            return
+        if intake.fail(error) and events:  # their senders decide whether to ask again
+            intake.acknowledge(intake.taken)
+            return
+        first = events[0][1].id_of(events[0][2]) if events else intake.handled
+        if self._failed_at != first:
+            self._failed_at, self._tries, self._pause = first, intake.tries(), _FIRST_PAUSE / 2
+        longest = intake.topic.app.connected().longest_pause
+        if events or error is intake.broken or longest != inf:  # a test is to end
+            what = f"handling {first}" if events else "its function"
+            seconds = self._tries.failed(self.name, what, error)
+        else:
+            seconds = self._pause = min(2 * self._pause, _LONGEST_PAUSE)
+            text = "%s: its function failed, and is called again in %g s: %s"
+            log.warning(text, self.name, seconds, quoted(error), exc_info=error)
+        if seconds is not None:
+            if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
+                events[0][0].again(*events[0][1:])
+            intake.go_back()
+            return
+        if not events:
+            raise error
+        self._failed_at = None  # the event keeps its id if it is sent again
+        for member, batch, number in events:
+            reason = self._tries.reason(batch.id_of(number))
+            member.give_up(batch, number, batch.messages[number][0], self.name, reason)
+        intake.acknowledge(intake.taken, at_once=True)
