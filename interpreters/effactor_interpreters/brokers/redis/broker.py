@@ -138,11 +138,15 @@ class RedisBroker(Broker):
         self._listeners: tuple[Listener, ...] = ()
         self._session = self._new_session()
         self.session.inbox.receivers["publish"] = self._published
+        self.session.inbox.receivers["replay"] = self._replay_begins
+        self.session.inbox.receivers["replayed"] = self._replay_ends
         self.session.inbox.receivers["wake"] = self._woken
         self.session.inbox.receivers["groups"] = self._learn
         self.session.renewals.append(self._renew)
         self.session.reconnections.append(self._look)
         self._wanted: Counter[str] = Counter()  # the topics of subscribers; "" stands for all
+        self._keys: dict[str, set[Any]] = {}  # that listeners know, of the compact ones among these
+        self._unconfirmed: set[Any] = set()  # of these keys, while a topic is replayed
         self._members: dict[bytes, RedisMember] = {}  # by name
         self._groups: dict[str, bytes] = {}  # of each topic, as the server has last named them
         self._turns: Counter[str] = Counter()  # of the messages without a key, by topic
@@ -319,6 +323,8 @@ class RedisBroker(Broker):
 
         def is_full(results: list[Any]) -> object:
             self.outcome(topic, self._capacity, results)
+            if message is not None and topic.name in self._keys:
+                self._keys[topic.name].add(key)  # a table has it, also if the inbox is lost
             return results[0][2]
 
         return Publication(
@@ -373,28 +379,44 @@ class RedisBroker(Broker):
         self._wanted[name] += 1
         if self._wanted[name] == 1:
             self.session.enter(f"subscribers:{name}")
+        if topic is not None and topic.compact:
+            self._keys.setdefault(name, set())
 
         def ends() -> None:
             self._wanted[name] -= 1
             if not self._wanted[name]:
                 self.session.leave(f"subscribers:{name}")
+                self._keys.pop(name, None)
 
         return ends
 
     def _renew(self) -> None:
         """Begin again: the server has forgotten this process."""
         self._senders.clear()
+        for name in self._keys:
+            self.session.send(("replay", name))
         for member in self._members.values():
             member.reconnected()
+
+    def _replay_begins(self, topic: bytes) -> None:
+        self._unconfirmed = set(self._keys.get(topic.decode(), ()))
+
+    def _replay_ends(self, topic: bytes) -> None:
+        """Tell the listeners of the keys that were removed while this process was forgotten."""
+        for key in sorted(map(encode, self._unconfirmed)):
+            self._published(topic, b"", key, b"", b"")
 
     def _published(
         self, topic: bytes, sender: bytes, key: bytes, message: bytes, _end: bytes
     ) -> None:
         name, of = topic.decode(), self._senders.pop(sender, None)
-        decoded = unpack(message) if message else None
+        decoded, known = unpack(message) if message else None, decode(key)
+        if (keys := self._keys.get(name)) is not None:
+            (keys.add if message else keys.discard)(known)
+            self._unconfirmed.discard(known)
         for listener in self._listeners:
             if listener.wants(name):
-                listener.receive(name, decoded, decode(key), of)
+                listener.receive(name, decoded, known, of)
 
     # ------------------------------------------------------------ consumer groups
 
@@ -483,4 +505,6 @@ class RedisBroker(Broker):
     async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:
         """Return the last message of each key of a compact topic."""
         found = await self.session.call(("HGETALL", f"{self.session.prefix}latest:{topic.name}"))
-        return {decode(key): unpack(message) for key, message in pairs(found[0])}
+        latest = {decode(key): unpack(message) for key, message in pairs(found[0])}
+        self._keys.get(topic.name, set()).update(latest)
+        return latest

@@ -322,16 +322,16 @@ class RedisMember:
         except OSError:
             partition.news = maxsize
             raise
-        wait, has_more, tries, lease, heard, entries = found
+        wait, has_more, tries, lease, entries = found
         if has_more:
             partition.news = max(partition.news, news)
         if wait:
             partition.not_before = self._clock() + wait / 1000
             partition.is_due |= bool(after)  # its own lease has ended, which a report finds out
-        if heard:  # tables have to know what the member before has changed
-            await self._session.inbox.heard(heard)
         if not entries:
             return
+        if lease or not partition.lease:  # tables have to know what the member before has changed
+            await self._session.catch_up()
         self._share.remove(partition)
         self._share.append(partition)
         if not after:
@@ -384,5 +384,7 @@ class RedisMember:
             partition.batches, partition.open, partition.handled, partition.outputs = {}, {}, [], []
             partition.news, partition.last, partition.is_due = maxsize, b"", False
         partition.has_stopped &= bool(partition.open)
+        if any(sink.compact for sink in sinks):  # an entry heard later would replace a newer one
+            await self._session.catch_up()
         for number, output in enumerate(outputs):
             output.done(number < stored)

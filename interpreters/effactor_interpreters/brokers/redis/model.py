@@ -403,10 +403,6 @@ class _Keys:
         found = ([b"%d-%d" % at, fields] for at, fields in entries.items() if least <= at <= most)
         return list(islice(found, int(count[1]) if count else None))
 
-    def do_xrevrange(self, key: bytes, last: bytes, first: bytes, *count: bytes) -> list[Any]:
-        found = self.do_xrange(key, first, last)[::-1]
-        return found[: int(count[1])] if count else found
-
     def do_xdel(self, key: bytes, *numbers: bytes) -> int:
         entries = self._get(key, _Stream).entries
         return sum(entries.pop(_number(number), None) is not None for number in numbers)

@@ -20,7 +20,7 @@ number: processes that use different ones must not share keys."""
 COMMANDS: Final = """
 del evalsha exists get getdel hdel hget hgetall hmget hscan hset pexpire pttl sadd script|load set
 sismember smembers srem sunion time xack xadd xautoclaim xclaim xdel xgroup|create
-xgroup|delconsumer xgroup|destroy xinfo|groups xlen xpending xrange xread xreadgroup xrevrange xtrim
+xgroup|delconsumer xgroup|destroy xinfo|groups xlen xpending xrange xread xreadgroup xtrim
 """.split()  # noqa: SIM905 - a list would take a line for each
 """What a user of the server must be allowed. A test compares it with the code and the guide."""
 
@@ -309,7 +309,7 @@ end
 
 -- Give a member entries up to a place. It has read up to `last`, and has those up to `after`, or
 -- none. Return: milliseconds to wait; whether there may be more; the tries of the first entry; if
--- the partition has changed hands, the time and the last entry of the inbox; and the entries.
+-- the partition has changed hands, the time; and the entries.
 function own.take(topic, partition, group, member, last, after, place)
   local stream, tries, entries, bytes = key_of(topic, partition), 0, {}, 0
   local _, about = find(try('XINFO', 'GROUPS', stream), group, 2)
@@ -320,11 +320,11 @@ function own.take(topic, partition, group, member, last, after, place)
         redis.call('XGROUP', 'CREATE', stream, each.name, 0, 'MKSTREAM')
       end
     end
-    return {100, 1, 0, 0, '', {}}
+    return {100, 1, 0, 0, {}}
   end
   local first = about[6] > 0 and redis.call('XPENDING', stream, group, '-', '+', 1)[1]
   if after ~= '' then
-    if not first or first[2] ~= member then return {1000, 1, 0, 0, '', {}} end
+    if not first or first[2] ~= member then return {1000, 1, 0, 0, {}} end
     redis.call('XCLAIM', stream, group, member, 0, first[1], 'JUSTID')
   elseif first and first[2] == '-' then
     tries = first[4]
@@ -332,7 +332,7 @@ function own.take(topic, partition, group, member, last, after, place)
     -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
     local left = first[2] == member and 0 or (first[2]:match('%d+$') or 0) - first[3]
     if left > 0 and not is_dead(first[2]:match('^[^/]*')) then
-      return {math.min(left, 20 + first[3] / 4), 1, 0, 0, '', {}}
+      return {math.min(left, 20 + first[3] / 4), 1, 0, 0, {}}
     end
     tries = own.give_back(stream, group, first[2], first[2] == member and 0 or 1)
   end
@@ -356,9 +356,7 @@ function own.take(topic, partition, group, member, last, after, place)
   end
   local is_new = entries[1] and after == '' and (first or about[8] ~= last)
   tries = first and entries[1] and entries[1][1] == first[1] and tries or 0
-  if not is_new then return {0, has_more, tries, 0, '', entries} end
-  local heard = redis.call('XREVRANGE', prefix .. 'inbox:' .. process, '+', '-', 'COUNT', 1)[1]
-  return {0, has_more, tries, microseconds(), heard and heard[1] or '0-0', entries}
+  return {0, has_more, tries, is_new and microseconds() or 0, entries}
 end
 
 -- Add an entry to a partition, and wake who reads it. `at` has the fields `N`, `id` and `wake:N`.
@@ -419,6 +417,14 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
   local mine, count = own.send_all(sets, 'publish', topic, sender, key, message, '')
   if at[5] and count == 0 then redis.call('HSET', key_of(topic), 'quiet', 1) end
   return {mine, lost, slowest, groups}
+end
+
+-- Send the caller the last message of each key of a compact topic, in order with later messages.
+function own.replay(topic)
+  local all = redis.call('HGETALL', prefix .. 'latest:' .. topic)
+  own.send(process, 'replay', topic)
+  for at = 1, #all, 2 do own.send(process, 'publish', topic, '', all[at], all[at + 1], '') end
+  own.send(process, 'replayed', topic)
 end
 
 -- Take a virtual actor and return '', or return the other process that has it.

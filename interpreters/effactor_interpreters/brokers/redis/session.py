@@ -91,6 +91,7 @@ class Session:
         self._started: asyncio.Future[None] | None = None
         self._lost = ""  # why there is no connection, as the log has said last
         self._next_beat = 0.0
+        self._inboxes = 0  # how many there have been
         self._is_heard = True  # whether the server has taken the last sign of life
         self._beats_left: dict[Client, int] = {}  # until each connection counts as silent
         self._first_beats = 3  # for a first reply. It grows, so the largest message gets its time
@@ -408,7 +409,20 @@ class Session:
 
     # ------------------------------------------------------------ the inbox
 
+    async def catch_up(self) -> None:
+        """Wait for all that the server has sent until now, or for what `renewals` get instead."""
+        while True:
+            inboxes = self._inboxes
+            (entry,) = await self.call(("send", self.process, "begin", ""))
+            if not entry:
+                await asyncio.sleep(self.patience / 40)  # the next beat begins a new inbox
+                continue
+            await self.inbox.heard(entry)
+            if inboxes == self._inboxes:
+                return
+
     def _new_inbox(self) -> None:
+        self._inboxes += 1
         is_heard = "PEXPIRE", self.inbox.key, self.milliseconds
         self.send(self.inbox.begin(), is_heard, *self.repeated.values(), urgent=True)
         for renewed in self.renewals:
