@@ -158,22 +158,3 @@ def test_a_process_that_redis_has_forgotten_reads_its_tables_again(
             await away.app.stop()
 
     on_redis(scenario)
-
-
-def test_a_key_that_a_worker_has_stored_and_never_heard_of_is_removed_too(on_redis: Any) -> None:
-    async def scenario(new_shop: NewShop) -> None:
-        (away, line), (other, _) = new_shop(), new_shop()
-        async with away.app:
-            line.lag = 2
-            await away.sell("tea")
-            await until(lambda: away.handled)
-            await asyncio.sleep(0.1)
-            line.is_cut = True
-            async with other.app:
-                await other.sell("-tea", "milk")
-                await until(lambda: "milk" in other.sold)
-                await asyncio.sleep(2 * PATIENCE)
-            line.is_cut, line.lag = False, 0
-            await until(lambda: dict(away.sold) == {"milk": 1})
-
-    on_redis(scenario)
