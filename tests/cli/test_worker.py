@@ -61,3 +61,39 @@ def test_what_is_no_app_is_refused(shell: Shell, target: str) -> None:
     result = shell.effactor("worker", target)
     assert result.status == 2
     assert "must have exactly one App; name the App, such as none:app" in result.err
+
+
+BROKEN = """
+    from effactor import stream_agents as faust
+    from effactor.interpreters import MemoryBroker
+
+    class Broker(MemoryBroker):
+        def join(self, subscription, *more, **options):
+            member = super().join(subscription, *more, **options)
+            if subscription.topics.name == "broken":
+                member.take = lambda ahead: 1 / 0
+            return member
+
+    app = faust.App("shop", broker=Broker())
+
+    @app.agent(app.topic("TOPIC"), name="saves", tries=2)
+    async def saves(stream):
+        BODY
+"""
+
+
+@pytest.mark.parametrize(
+    ("topic", "body", "why"),
+    [
+        ("fine", "return", "saves has ended, because its function has returned"),
+        ("broken", "async for _ in stream: pass", "saves has ended, because its function failed"),
+        ("broken", "async for _ in stream.group_by(str): pass", "group_by of shop-saves has ended"),
+    ],
+)
+def test_a_worker_ends_with_an_agent_that_ends_for_good(
+    shell: Shell, topic: str, body: str, why: str
+) -> None:
+    shell.write("shop.py", BROKEN.replace("TOPIC", topic).replace("BODY", body))
+    result = shell.effactor("worker", "shop", "-l", "error")
+    assert result.status == 1
+    assert why in result.err.splitlines()[-1]

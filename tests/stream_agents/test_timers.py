@@ -1,0 +1,149 @@
+"""Timers on the leader, and `app.crontab`."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import subprocess
+import sys
+import time
+from contextlib import ExitStack
+from datetime import datetime, timedelta
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any
+from uuid import uuid4
+from zoneinfo import ZoneInfo
+
+import pytest
+from worlds import in_one_world
+
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel, simulate
+from effactor.stream_agents import App
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from worlds import World
+
+
+@in_one_world
+@pytest.mark.parametrize(("kind", "interval"), [("memory", 1), ("memory", 100), ("redis", 1)])
+async def test_only_the_leader_calls_until_it_stops(world: World, kind: str, interval: int) -> None:
+    memory, model, calls, tasks = MemoryBroker(), RedisModel(), list[int](), list[int]()
+
+    def worker(number: int) -> App:
+        app = App("bank", broker=memory if kind == "memory" else RedisBroker(model))
+
+        @app.timer(interval, on_leader=True)
+        async def tick() -> None:
+            calls.append(number)
+
+        @app.task(on_leader=True)
+        async def once() -> None:
+            tasks.append(number)
+
+        return app
+
+    workers = {number: worker(number) for number in range(3)}
+    await asyncio.gather(*[app.start() for app in workers.values()])
+    while workers:
+        await asyncio.sleep(1.5 * interval)
+        calls.clear()
+        await asyncio.sleep(5 * interval)
+        assert calls == [calls[0]] * 5
+        await workers.pop(calls[0]).stop()
+        await asyncio.sleep(0.5 * interval)
+    assert len(tasks) == 1
+
+
+async def test_the_calls_of_a_leader_do_not_overlap(world: World) -> None:
+    app, marks = App("bank"), list[str]()
+
+    @app.timer(1, on_leader=True)
+    async def slow() -> None:
+        marks.append("(")
+        await asyncio.sleep(2.5)
+        marks.append(")")
+
+    async with app:
+        await asyncio.sleep(9.9)
+    assert "".join(marks) == "()()()"
+
+
+@pytest.mark.parametrize("on_leader", [False, True])
+def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> None:
+    calls: list[datetime] = []
+
+    async def scenario() -> None:
+        app = App("bank", lease=3600)
+
+        @app.crontab("30 6 * * *", timezone="Asia/Tokyo", on_leader=on_leader)
+        async def report() -> None:
+            calls.append(app.connected().system.world.now().astimezone(ZoneInfo("Asia/Tokyo")))
+
+        async with app:
+            await asyncio.sleep(2 * 86400)
+
+    assert simulate(scenario).ok
+    assert [f"{each:%H:%M:%S}" for each in calls] == ["06:30:00"] * 2
+    assert [b - a for a, b in pairwise(calls)] == [timedelta(days=1)]
+
+
+@pytest.mark.parametrize(
+    ("expression", "timezone", "text"),
+    [
+        ("61 * * * *", "UTC", r"expression must be .* got '61 \* \* \* \*' Bad minute"),
+        ("* * */20 * 1L", "UTC", "with a time to come"),
+        ("* * * * *", "Mars/Base", "timezone must be .* got 'Mars/Base'"),
+    ],
+)
+def test_a_wrong_crontab_is_refused_at_once(expression: str, timezone: str, text: str) -> None:
+    with pytest.raises(ValueError, match=text):
+        App("bank").crontab(expression, timezone=timezone)
+
+
+WORKER = """
+import asyncio, sys
+from effactor import interpreters, stream_agents
+
+kind, address, name, path, number = sys.argv[1:]
+app = stream_agents.App(name, broker=getattr(interpreters, kind)(address, patience=6), lease=6)
+
+@app.timer(0.1, on_leader=True)
+async def tick():
+    with open(path, "a") as file:
+        file.write(number)
+
+asyncio.run(app.serve(lambda _: None))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["Redis", "Kafka"])
+def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
+    kind: str, request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    server: Any = request.getfixturevalue(f"{kind.lower()}_server")
+    path, name = tmp_path / "calls", f"app-{uuid4().hex}"
+
+    def leader(holds: Callable[[int], bool] = lambda _: True) -> int:
+        """Wait until one worker has made 20 calls in a row."""
+        path.write_text("")
+        while len(last := path.read_text()[-20:]) < 20 or len({*last}) > 1 or not holds(int(last[0])):
+            time.sleep(0.05)
+        return int(last[0])
+
+    with ExitStack() as stack:
+        address = server.url if kind == "Redis" else server.address
+        command = [sys.executable, "-c", WORKER, f"{kind}Broker", address, name, str(path)]
+        workers = [stack.enter_context(subprocess.Popen([*command, str(n)])) for n in range(2)]
+        for worker in workers:
+            stack.callback(worker.kill)
+        paused = leader()
+        workers[paused].send_signal(signal.SIGSTOP)
+        leader(lambda number: number != paused)
+        workers[paused].send_signal(signal.SIGCONT)
+        killed = leader()  # which never returns if both go on
+        workers[killed].kill()
+        leader(lambda number: number != killed)
