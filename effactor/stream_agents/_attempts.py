@@ -17,12 +17,14 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
+from effactor.errors import ActorStopped
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
     from effactor.stream_agents._intake import Intake
 
+_RETURNED: Final = "its function has returned"
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0
 """Seconds between the calls of a function that cannot start. They double from the first on."""
@@ -61,7 +63,7 @@ class Attempts:
                     with own_cancellation():
                         await self.function()
                     self.intake().acknowledge(self.intake().taken, at_once=True)
-                    why = "its function has returned"
+                    why = _RETURNED
                     return
                 except Exception as error:
                     why = f"its function failed: {quoted(error)}"
@@ -71,7 +73,9 @@ class Attempts:
         finally:
             if not (here.is_stopping or self.intake().is_over):
                 self.why = why
-                here.has_ended(self.name, why)
+                if why == _RETURNED:  # an error is reported by who gets it
+                    here.system.log.warning("%s handles no more events here: %s", self.name, why)
+                here.ended = here.ended or ActorStopped(self.name, None, f"has ended: {why}")
                 self.intake().leave()
 
     async def _failed(self, error: Exception) -> None:

@@ -81,11 +81,6 @@ class AppSystem:
             context = {"message": message, "exception": error, "future": asyncio.current_task()}
             asyncio.get_running_loop().call_exception_handler(context)
 
-    def has_ended(self, name: str, why: str) -> None:
-        """Learn that an agent, or a part of one, has ended while the app runs."""
-        self.system.log.error("%s handles no more events in this process: %s", name, why)
-        self.ended = self.ended or ActorStopped(name, None, f"has ended, because {why}")
-
     async def stop(self, timeout: float | None) -> None:
         """Stop the tasks, then the agents, then the system."""
         self.is_stopping = True

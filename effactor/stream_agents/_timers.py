@@ -77,7 +77,8 @@ class Leader:
         self._claims: dict[str, Call] = {}
         self._running: dict[str, asyncio.Task[None]] = {}
         self._intake = Intake(self._topic, name, kept=True)
-        self._here.run(name, Attempts(name, lambda: self._intake, self._read).run)
+        reading = self._here.run(name, Attempts(name, lambda: self._intake, self._read).run)
+        reading.add_done_callback(lambda _: self._intake.leave())
         # A broker in memory frees a partition that had no message for the time of a lease.
         renew = partial(self._here.reported, name, lambda: self._topic.send(value=""))
         self._here.run(name, partial(every, app.lease / 2, renew))

@@ -85,15 +85,15 @@ BROKEN = """
 @pytest.mark.parametrize(
     ("topic", "body", "why"),
     [
-        ("fine", "return", "saves has ended, because its function has returned"),
-        ("broken", "async for _ in stream: pass", "saves has ended, because its function failed"),
+        ("fine", "return", "saves has ended: its function has returned"),
+        ("broken", "async for _ in stream: pass", "saves has ended: its function failed"),
         ("broken", "async for _ in stream.group_by(str): pass", "group_by of shop-saves has ended"),
     ],
 )
 def test_a_worker_ends_with_an_agent_that_ends_for_good(
     shell: Shell, topic: str, body: str, why: str
 ) -> None:
-    shell.write("shop.py", BROKEN.replace("TOPIC", topic).replace("BODY", body))
-    result = shell.effactor("worker", "shop", "-l", "error")
+    shell.write("stalls.py", BROKEN.replace("TOPIC", topic).replace("BODY", body))
+    result = shell.effactor("worker", "stalls", "-l", "error")
     assert result.status == 1
     assert why in result.err.splitlines()[-1]

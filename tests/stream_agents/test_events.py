@@ -407,7 +407,7 @@ def test_an_agent_that_returns_has_handled_its_event(
 
     assert world.run(body) == ([("first", 1), ("second", 2)], [])
     if world.name == "live":
-        assert caplog.text.count("no more events in this process: its function has returned") == 1
+        assert caplog.text.count("no more events here: its function has returned") == 1
 
 
 def test_events_of_an_account_are_brought_together(world: World) -> None:

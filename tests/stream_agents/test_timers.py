@@ -130,7 +130,9 @@ def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
     def leader(holds: Callable[[int], bool] = lambda _: True) -> int:
         """Wait until one worker has made 20 calls in a row."""
         path.write_text("")
-        while len(last := path.read_text()[-20:]) < 20 or len({*last}) > 1 or not holds(int(last[0])):
+        while (
+            len(last := path.read_text()[-20:]) < 20 or len({*last}) > 1 or not holds(int(last[0]))
+        ):
             time.sleep(0.05)
         return int(last[0])
 

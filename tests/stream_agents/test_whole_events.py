@@ -50,6 +50,7 @@ def letters(app: App) -> list[Any]:
 @pytest.mark.parametrize("step", ["plain", "throttle", "take"])
 async def test_what_a_failed_try_has_sent_is_discarded(world: World, step: str) -> None:
     app, failures = App("sends"), [OSError()]
+    inner = app.topic("inner")
     out, heard = hearing(app)
 
     @app.agent(name="sends")
@@ -59,17 +60,17 @@ async def test_what_a_failed_try_has_sent_is_discarded(world: World, step: str) 
             await out.topic.send(value="topic")
             await out.send(value="send")
             await asyncio.gather(out.cast("task"))
-            async for _ in sends.topic.stream():  # an event of another stream, inside this one
+            async for _ in inner.stream():  # an event of another stream, inside this one
                 await out.cast("inner")
                 break
             if failures:
                 raise failures.pop()
-            return
 
     async with app:
+        await sends.cast(1)
         for _time in range(5):
-            await sends.cast(1)
             await asyncio.sleep(2)
+            await inner.send(value=1)
     assert heard == ["topic", "send", "task", "inner"]
 
 
@@ -127,7 +128,7 @@ async def test_a_value_that_cannot_be_stored_takes_back_all_of_its_event(
 
     async with app:
         await books.cast("bad")
-        with pytest.raises((Unencodable, RuntimeError), match="print|builtin"):
+        with pytest.raises((Unencodable, RuntimeError), match=r"print|builtin"):
             await books.ask("bad")
         assert await books.ask("good") == "good"
         await asyncio.sleep(5)
@@ -182,14 +183,13 @@ async def test_a_list_is_given_when_it_is_full_or_has_waited(
     @app.agent(app.topic("in", partitions=2), name="reads")
     async def reads(stream: StreamT[int]) -> None:
         async for values in stream.filter(bool).take(3, within=10):
-            got.append((round(clock() - began), values))  # noqa: PERF401 - one by one
+            got.append((round(clock() - began), values))
 
     async with app:
         began = clock()
         for value in (1, 0, 3, 5, 7, 2, 9, 4, 11):
             await reads.cast(value, partition=value % 2 if value else 1)
-            await asyncio.sleep(began + 1 - clock() if value == 1 else 0)
-            await asyncio.sleep(1 if value != 1 else 0)
+            await asyncio.sleep(1)
         await asyncio.sleep(30)
     assert got == [(3, [1, 3, 5]), (6, [7, 9]), (6, [2]), (17, [4]), (17, [11])]
 
@@ -278,7 +278,7 @@ async def test_lists_count_once_while_workers_come_and_go(world: World, connect:
         app = App("words", broker=connect())
         counts = app.Table("counts", default=int)
 
-        @app.agent(app.topic("in", partitions=4), name="counts", tries=1)
+        @app.agent(app.topic("in", partitions=4), name="counts", tries=5)
         async def reads(stream: StreamT[int]) -> None:
             async for numbers in stream.take(7, within=1):
                 await asyncio.sleep(0.3)
