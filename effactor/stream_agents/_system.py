@@ -7,7 +7,6 @@ from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
-from effactor.errors import ActorStopped
 from effactor.stream_agents._attempts import own_cancellation
 from effactor.stream_agents._instances import Instance
 from effactor.stream_agents._replies import Replies
@@ -17,6 +16,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from effactor.errors import ActorStopped
     from effactor.stream_agents._app import App
     from effactor.topics._broker import Broker
 

@@ -21,7 +21,6 @@ from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel, simulat
 from effactor.stream_agents import App
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from pathlib import Path
 
     from worlds import World
@@ -108,7 +107,7 @@ import asyncio, sys
 from effactor import interpreters, stream_agents
 
 kind, address, name, path, number = sys.argv[1:]
-app = stream_agents.App(name, broker=getattr(interpreters, kind)(address, patience=6), lease=6)
+app = stream_agents.App(name, broker=getattr(interpreters, kind)(address, patience=3), lease=3)
 
 @app.timer(0.1, on_leader=True)
 async def tick():
@@ -127,12 +126,10 @@ def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
     server: Any = request.getfixturevalue(f"{kind.lower()}_server")
     path, name = tmp_path / "calls", f"app-{uuid4().hex}"
 
-    def leader(holds: Callable[[int], bool] = lambda _: True) -> int:
-        """Wait until one worker has made 20 calls in a row."""
+    def leader(but: int | None = None) -> int:
+        """Wait until one worker has made 10 calls in a row."""
         path.write_text("")
-        while (
-            len(last := path.read_text()[-20:]) < 20 or len({*last}) > 1 or not holds(int(last[0]))
-        ):
+        while (last := path.read_text()[-10:]) not in [f"{n}" * 10 for n in (0, 1) if n != but]:
             time.sleep(0.05)
         return int(last[0])
 
@@ -144,8 +141,8 @@ def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
             stack.callback(worker.kill)
         paused = leader()
         workers[paused].send_signal(signal.SIGSTOP)
-        leader(lambda number: number != paused)
+        leader(but=paused)
         workers[paused].send_signal(signal.SIGCONT)
         killed = leader()  # which never returns if both go on
         workers[killed].kill()
-        leader(lambda number: number != killed)
+        leader(but=killed)

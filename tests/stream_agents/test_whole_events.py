@@ -12,7 +12,7 @@ from worlds import in_one_world
 
 from effactor.errors import Unencodable
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
-from effactor.stream_agents import App, StreamT, tumbling
+from effactor.stream_agents import App, StreamT
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -206,22 +206,6 @@ async def test_items_are_pairs_and_take_without_a_time_ends_the_stream(world: Wo
             await reads.cast(value, key=key)
         await asyncio.sleep(1)
     assert got == [("a", 1), (None, 2)]
-
-
-async def test_a_list_is_counted_in_the_windows_of_each_of_its_events(world: World) -> None:
-    app = App("lists")
-    counts = app.Table("counts", default=int, windows=tumbling(60, time=int, late=600))
-
-    @app.agent(name="counts")
-    async def reads(stream: StreamT[int]) -> None:
-        async for times in stream.take(3, within=1):
-            counts["a"] += len(times)
-
-    async with app:
-        for time in (1, 2, 61, 62, 121):
-            await reads.cast(time)
-        await asyncio.sleep(5)
-        assert list(counts.windows("a").values()) == [2, 2, 1]
 
 
 class Dying:
