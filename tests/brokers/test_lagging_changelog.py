@@ -12,7 +12,7 @@ from worlds import ImpatientLoop
 
 from effactor.interpreters import RedisBroker, RedisModel
 from effactor.stream_agents import App, StreamT
-from effactor.topics import Broker
+from effactor.topics import Broker, Subscription, topic
 
 PATIENCE: Final = 10
 
@@ -21,6 +21,7 @@ class Shop:
     """One process. An event adds 1 to its item; "-tea" removes tea."""
 
     def __init__(self, name: str, broker: Broker, *, works: bool = True) -> None:
+        self.broker = broker
         self.app = App(name, broker=broker)
         self.sales = self.app.topic(f"{name}-sales", value_type=str, partitions=1)
         self.sold = self.app.Table("sold", default=int)
@@ -156,5 +157,28 @@ def test_a_process_that_redis_has_forgotten_reads_its_tables_again(
             await until(lambda: dict(last.sold) == dict(away.sold) == right)
             line.lag = 0
             await away.app.stop()
+
+    on_redis(scenario)
+
+
+def test_a_member_waits_also_if_its_process_has_not_noticed_that_it_is_forgotten(
+    on_redis: Any,
+) -> None:
+    async def scenario(new_shop: NewShop) -> None:
+        (other, _), (away, line) = new_shop(), new_shop(works=False)
+        broker: Any = away.broker
+        jobs = Subscription(topic("jobs", int, partitions=1), group="workers")
+        async with other.app, away.app:
+            broker.begin(jobs)
+            await broker.publish(jobs.topics, 1, None, None)
+            await broker.session.call(("DEL", broker.session.inbox.key))  # as after a pause
+            await other.sell("tea")
+            await until(lambda: other.handled)
+            line.lag = 1
+            member = broker.join(jobs, lambda: None)
+            await until(member.take)
+            assert away.sold["tea"] == 1
+            line.lag = 0
+            member.leave()
 
     on_redis(scenario)
