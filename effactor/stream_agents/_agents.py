@@ -19,7 +19,7 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.topics._codecs import Encoded, Envelope
-from effactor.topics._topic import Key, Topic
+from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ class StreamAgent(Generic[V, R]):
     # ------------------------------------------------------------ one event
 
     def cast(
-        self, value: V, *, key: Key | None = None, partition: int | None = None
+        self, value: V, *, key: object = None, partition: int | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send an event to the agent, without waiting for a reply.
 
@@ -110,8 +110,8 @@ class StreamAgent(Generic[V, R]):
 
         Raises:
             ActorStopped: If no worker runs the agent.
-            TypeError: If the event has the wrong type, or the key is neither a string nor an
-                integer.
+            TypeError: If the event has the wrong type, or the key is no string, integer, tuple or
+                model.
             ValueError: If there is no such partition.
         """
         return self._send(value, key, partition)
@@ -120,7 +120,7 @@ class StreamAgent(Generic[V, R]):
         self,
         value: V,
         *,
-        key: Key | None = None,
+        key: object = None,
         partition: int | None = None,
         reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
         correlation_id: str | None = None,
@@ -156,7 +156,7 @@ class StreamAgent(Generic[V, R]):
 
     async def send(
         self,
-        key: Key | None = None,
+        key: object = None,
         value: Any = None,
         partition: int | None = None,
         reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
@@ -170,13 +170,13 @@ class StreamAgent(Generic[V, R]):
             value = Envelope(value, correlation_id or "", _name_of(reply_to))
         await self._send(value, key, partition)
 
-    async def _send(self, message: Any, key: Key | None, partition: int | None) -> None:
+    async def _send(self, message: Any, key: object, partition: int | None) -> None:
         value = message.value if type(message) is Envelope else message
         key = self.reached(value).key_of(value, key, partition)
         await send(self.topic.app.connected().system, self.topic.parts[0], message, key, partition)
 
     def _publish(
-        self, system: System, message: Envelope, key: Key | None, partition: int | None
+        self, system: System, message: Envelope, key: object, partition: int | None
     ) -> Awaitable[None] | None:
         """Send an ask at once, also inside an agent; return what `Broker.publish` does."""
         topic = self.reached(message.value)
@@ -208,7 +208,7 @@ class StreamAgent(Generic[V, R]):
     async def _ask(
         self,
         value: V,
-        key: Key | None,
+        key: object,
         partition: int | None,
         reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None,
         correlation_id: str | None,
@@ -239,7 +239,7 @@ class StreamAgent(Generic[V, R]):
         """
         return aiter(self.topic.app.connected().system.public.items(self.free_map(values)))
 
-    def kvmap(self, items: Many[tuple[Key, V]]) -> AsyncIterator[R]:
+    def kvmap(self, items: Many[tuple[Any, V]]) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
         return aiter(self.topic.app.connected().system.public.items(self.free_kvmap(items)))
 
@@ -247,18 +247,18 @@ class StreamAgent(Generic[V, R]):
         """Ask for each value, and return all replies in the order of the values."""
         return await self.topic.app.connected().system.public.run_free(self.free_join(values))
 
-    async def kvjoin(self, items: Many[tuple[Key, V]]) -> list[R]:
+    async def kvjoin(self, items: Many[tuple[Any, V]]) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
         return await self.topic.app.connected().system.public.run_free(self.free_kvjoin(items))
 
     # ------------------------------------------------------------ as programs
 
-    def free_cast(self, value: V, *, key: Key | None = None) -> Program[None, AskFailed]:
+    def free_cast(self, value: V, *, key: object = None) -> Program[None, AskFailed]:
         """Return a program that sends an event, like `cast`."""
         return free_call(partial(self.cast, value, key=key)).refine(AskFailed)
 
     def free_ask(
-        self, value: V, *, key: Key | None = None, timeout: float | None = None
+        self, value: V, *, key: object = None, timeout: float | None = None
     ) -> Program[R, AskFailed]:
         """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
         return free_call(self._ask, value, key, None, None, None, timeout).refine(AskFailed)
@@ -267,7 +267,7 @@ class StreamAgent(Generic[V, R]):
         """Return the replies of `map` as a stream for programs."""
         return stream_of(values).traverse(self.free_ask, _AT_ONCE, ordered=False)
 
-    def free_kvmap(self, items: Many[tuple[Key, V]]) -> Stream[R, AskFailed]:
+    def free_kvmap(self, items: Many[tuple[Any, V]]) -> Stream[R, AskFailed]:
         """Return the replies of `kvmap` as a stream for programs."""
         return stream_of(items).traverse(self._ask_pair, _AT_ONCE, ordered=False)
 
@@ -275,11 +275,11 @@ class StreamAgent(Generic[V, R]):
         """Return a program that asks, like `join`."""
         return stream_of(values).traverse(self.free_ask, _AT_ONCE).to_list()
 
-    def free_kvjoin(self, items: Many[tuple[Key, V]]) -> Program[list[R], AskFailed]:
+    def free_kvjoin(self, items: Many[tuple[Any, V]]) -> Program[list[R], AskFailed]:
         """Return a program that asks, like `kvjoin`."""
         return stream_of(items).traverse(self._ask_pair, _AT_ONCE).to_list()
 
-    def _ask_pair(self, item: tuple[Key, V]) -> Program[R, AskFailed]:
+    def _ask_pair(self, item: tuple[Any, V]) -> Program[R, AskFailed]:
         return self.free_ask(item[1], key=item[0])
 
     @asynccontextmanager

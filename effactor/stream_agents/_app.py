@@ -19,6 +19,7 @@ from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._instances import yields
+from effactor.stream_agents._keys import is_key_type
 from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._timers import Call, cron, every
@@ -118,7 +119,8 @@ class App:
             names: Names of the topics. Messages are sent to the first one.
             value_type: The type of the values: a model, such as a `Record`, a `Codec`, or "json",
                 "text" or "raw". None for the app's `value_serializer`.
-            key_type: `str` or `int`; None for both.
+            key_type: `str`, `int`, a tuple type or a model; None for all of them. Without it, the
+                key of an `Event` is the JSON text of a tuple or a model.
             partitions: Number of partitions, which is the number of events that an agent can handle
                 at the same time in all processes. None for the largest `concurrency` of the app's
                 agents.
@@ -127,9 +129,10 @@ class App:
             TypeError: If there is no name, or *key_type* is something else.
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
-        if key_type not in (None, str, int):
+        if key_type is not None and not is_key_type(key_type):
             where = f"app.topic{names}"
-            raise TypeError(f"{where}: key_type must be str or int, got {quoted(key_type)}")
+            what = "str, int, a tuple type or a model"
+            raise TypeError(f"{where}: key_type must be {what}, got {quoted(key_type)}")
         return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
 
     @overload

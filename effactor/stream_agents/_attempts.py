@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
+from effactor.stream_agents._timed_stores import WrongTime
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
@@ -63,6 +64,7 @@ class Attempts:
                     with own_cancellation():
                         await self.function()
                     self.intake().acknowledge(self.intake().taken, at_once=True)
+                    await self.intake().finish()
                     why = _RETURNED
                     return
                 except Exception as error:
@@ -102,7 +104,7 @@ class Attempts:
             seconds = self._pause = min(2 * self._pause, _LONGEST_PAUSE)
             text = "%s: its function failed, and is called again in %g s: %s"
             log.warning(text, self.name, seconds, quoted(error), exc_info=error)
-        if seconds is not None:
+        if seconds is not None and not isinstance(error, WrongTime):
             if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
                 events[0][0].again(*events[0][1:])
             intake.go_back()

@@ -40,8 +40,11 @@ class Handling:
         """Raise what `count` would raise now."""
 
     def count(self) -> None:
-        """Let it take effect. If this raises, nothing has."""
+        """Let it take effect. If this raises, nothing has; if it is not over, `finish` it."""
         self.is_over = True
+
+    async def finish(self) -> None:
+        """Do what is left of it after the agent's function: report the windows that it closes."""
 
     def forget(self) -> None:
         """Let nothing of it take effect."""

@@ -22,7 +22,6 @@ from effactor.stream_agents._tables import Table, WindowedTable
 
 if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
-    from effactor.topics._topic import Key
 
 
 _STREAMS: Final[dict[str, Any]] = {
@@ -163,7 +162,7 @@ class TestedAgent(Generic[V, R]):
     def __init__(self, agent: StreamAgent[V, R]) -> None:
         self._agent = agent
 
-    async def put(self, value: V, *, key: Key | None = None) -> R | None:
+    async def put(self, value: V, *, key: object = None) -> R | None:
         """Send an event, and wait until it is handled.
 
         Returns:

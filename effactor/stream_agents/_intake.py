@@ -36,12 +36,14 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from uuid import uuid4
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
-from effactor.stream_agents._changes import Changes
+from effactor.stream_agents._changes import Changes, last_entries
+from effactor.stream_agents._clocks import TICK, UNKNOWN, keep_time
 from effactor.stream_agents._handling import Handling, agents_event
 from effactor.topics._broker import Output, Resent
 from effactor.topics._codecs import Encoded, Envelope
@@ -163,6 +165,9 @@ class Intake:
         self._ends = group is None
         self._has_tables = bool(topic.app.tables)
         self.event: Handling | None = None  # the one that was taken last
+        self.sources: int = 1 if len(topic.parts) == 1 else UNKNOWN  # of each partition
+        self.source: str = ""  # the partitions through which the last event has come, before these
+        self._finishing = 0  # how many events are handled once the first of them is finished
         self._events: deque[Handling] = deque()  # those that are not handled
         # What is to be published when events are acknowledged, each with the event's number.
         self._outputs: list[tuple[int, Output]] = []
@@ -188,11 +193,15 @@ class Intake:
             self.system.topics.join(each, self._wake, temporary=self._ends)
             for each in subscriptions
         ]
+        if concurrency == 1 and (stores := topic.app.tables.timed):
+            topic.app.connected().run(f"clock of {self.group}", partial(keep_time, self, stores))
 
     # ------------------------------------------------------------ taking events
 
     def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None:
         """Return an iterator of the events that are there, or wait for some; None at the end."""
+        if self._finishing:
+            return self.finish()
         if self._has_more() or self._is_due():
             return self._there()
         if self._is_ending:
@@ -245,14 +254,16 @@ class Intake:
         return False
 
     def _there(self) -> Iterator[Any]:
-        if not self._has_more():
+        if self._finishing or not self._has_more():
             return
         reading = self._reading
         assert reading is not None
         messages, start, end = reading.batch.messages, reading.start, reading.end
         tries = reading.batch.tries
         while self.taken < end and self._reading is reading and not self.is_over:
-            message = messages[self.taken - start][0]
+            if self._finishing:
+                return
+            message, self.source = messages[self.taken - start][0], ""
             self.taken += 1
             if type(message) in _WRAPPED:
                 opened = self._opened(reading)
@@ -265,16 +276,15 @@ class Intake:
             if self._size:
                 self._message = message
             else:
-                self._begin(message, reading.batch, self.taken - 1 - start)
+                self._begin(message, reading.member, reading.batch, self.taken - 1 - start)
             yield message
 
-    def _begin(self, message: Any, batch: Batch, number: int) -> None:
+    def _begin(self, message: Any, member: Any, batch: Batch, number: int) -> None:
         """Let this task handle what it has taken, up to the event of this number in a batch."""
         outer = None if self.is_kept else agents_event()
         if self._has_tables:
-            now, name = self.system.world.now(), batch.place_of(number)
-            group = "" if self._ends else self.group
-            event: Handling = Changes(message, now, name, group, concurrency=self.concurrency)
+            place, source = (member, batch, number), self.source + batch.topic
+            event: Handling = Changes(message, self.system.world.now(), place, source)
         else:
             event = Handling()
         event.intake, event.number, event.outer = self, self.taken, outer
@@ -294,6 +304,12 @@ class Intake:
         if not found or type(found[0]) is not Envelope:
             return found
         message, name = found[0], batch.id_of(number)
+        self.source = message.source
+        if message.source == TICK:
+            if self._has_tables and self.handled == self.taken - 1:  # else another tick follows
+                self._begin(None, member, batch, number)
+                cast("Changes", self.event).tick(self.topic.app.tables.timed)
+            return ()
         if message.reply_to:
             self.asks.waiting[self.taken] = message
         if message.error is not None or message.dropped:
@@ -339,7 +355,7 @@ class Intake:
                 if self._has_more() or not self._is_due():
                     return
             made, last = self._end_list(), self.unhandled()[-1]
-            self._begin(self._message, *last[1:])
+            self._begin(self._message, *last)
             yield made
 
     def _is_due(self) -> bool:
@@ -372,9 +388,14 @@ class Intake:
 
         Senders without a reply get none.
         """
+        counted = self.handled
         while self._events and (event := self._events[0]).number <= handled:
             event.count()  # if that fails, so has the event
-            self._events.popleft()
+            if not event.is_over:  # this code cannot wait, so the next `pull` does
+                self._finishing, handled = max(self._finishing, handled), counted
+                self._wake()
+                break
+            counted = self._events.popleft().number
             if event.outputs:
                 self._outputs += ((event.number, output) for output in event.outputs)
         if self.asks.waiting:
@@ -392,6 +413,14 @@ class Intake:
             self._due = now + _QUICK
             self._send()
 
+    async def finish(self) -> Iterator[Any]:
+        """Finish the events that `acknowledge` had to leave, and return no new ones."""
+        while self._finishing:
+            await self._events[0].finish()
+            handled, self._finishing = self._finishing, 0
+            self.acknowledge(handled)
+        return iter(())
+
     def _send(self, least: int = 1) -> None:
         """Let the broker know what has been handled, and have what came of it.
 
@@ -406,7 +435,7 @@ class Intake:
                 before.append(self._open.popleft())
             member, batch, start, end = current = before.pop()
             last = min(self.handled, end)
-            outputs = [output for number, output in self._outputs if number <= last]
+            outputs = last_entries([each for number, each in self._outputs if number <= last])
             self._outputs = [each for each in self._outputs if each[0] > last]
             # The last one first: those before it must not be acknowledged without the outputs.
             goes_on = member.acknowledge(batch, last - start, outputs)
@@ -438,6 +467,7 @@ class Intake:
 
     def _forget(self) -> None:
         self._end_list()
+        self._finishing = 0
         while self._events:
             self._events.popleft().forget()
 

@@ -13,12 +13,14 @@ from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
 from effactor.stream_agents._attempts import Attempts
+from effactor.stream_agents._clocks import UNKNOWN
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
 from effactor.streams._sources import Wait
 from effactor.streams._steps import Map
 from effactor.streams._stream import Running, Stream, a_plain_function, unacknowledged
 from effactor.streams._windows import part_of
+from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
@@ -50,7 +52,7 @@ class Event(Generic[V]):
         """Describe the event that was taken last."""
         batch, number, key = intake.last()
         self.value: V = value
-        self.key: Key | None = key
+        self.key: Any = intake.topic.key_from(key)
         self.topic: str = batch.topic
         self.partition: int = batch.partition
         self.offset: int = batch.offset_of(number)
@@ -107,9 +109,10 @@ class StreamT(Stream[V_co]):
         """Return the same stream with `Event` objects, which have the key and the topic."""
         return self._then(lambda intake, items: map(partial(Event, intake), items))
 
-    def items(self) -> StreamT[tuple[Key | None, V_co]]:
+    def items(self) -> StreamT[tuple[Any, V_co]]:
         """Return the same stream with pairs: `async for key, value in stream.items()`."""
-        return self._then(lambda intake, items: ((intake.last()[2], item) for item in items))
+        key = self.topic.key_from
+        return self._then(lambda intake, items: ((key(intake.last()[2]), item) for item in items))
 
     @override
     def batch(self, size: int, *, within: float | None = None) -> Stream[list[V_co]]:
@@ -226,7 +229,7 @@ class StreamT(Stream[V_co]):
     # ------------------------------------------------------------ sending events on
 
     def group_by(
-        self, key: Callable[[V_co], Key] | Key, *, name: str | None = None
+        self, key: Callable[[V_co], Any] | Key, *, name: str | None = None
     ) -> StreamT[V_co]:
         """Group the events by a key.
 
@@ -235,7 +238,7 @@ class StreamT(Stream[V_co]):
 
         Args:
             key: A field of the model, as in `group_by(Transfer.account_id)`, its name, or a
-                function that returns the key of an event.
+                function that returns the key of an event: a string, an integer, a tuple or a model.
             name: Part of the name of the additional topic; None for the name of the field or
                 function.
 
@@ -273,6 +276,7 @@ class StreamT(Stream[V_co]):
         if following is None:
             following = Intake(topic, intake.shared, kept=intake.is_kept, rules=intake.rules)
             intake.next, following.previous, intake.is_kept = following, intake, True
+            following.sources = UNKNOWN
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
             attempts = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
             self.topic.app.connected().run(name, attempts.run)
@@ -286,9 +290,15 @@ async def _send_on(
     stream: StreamT[Any], intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
 ) -> None:
     """Send events to another topic, with those who asked as their senders."""
+    # Not for `through`: other programs may read its topic.
+    names_source = key is not None and topic.app.tables.has_event_time
     async for value in stream:
-        own, event = intake.last()[2] if key is None else key(value), intake.taken
+        (batch, _, own), event = intake.last(), intake.taken
+        own = own if key is None else topic.key_of(value, key(value))
+        source = f"{intake.source}{batch.topic}/{batch.partition} " if names_source else ""
         ask = intake.asks.waiting.get(event)
-        message = value if ask is None else replace(ask, value=value)
+        message = Envelope(value, source=source) if source else value
+        if ask is not None:
+            message = replace(ask, value=value, source=source)
         await send(intake.system, topic.parts[0], message, own)
         intake.asks.waiting.pop(event, None)  # the receiver of the new event replies

@@ -7,19 +7,19 @@ delivered again, it changes nothing.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, MutableMapping
-from datetime import datetime
-from functools import partial
+from datetime import datetime, timedelta
 from inspect import isclass
 from typing import TYPE_CHECKING, Any, Generic, final, get_origin, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type
+from effactor._arguments import check_callable, check_type, number
 from effactor._quoting import quoted
 from effactor.programs._structure import a_function
-from effactor.stream_agents._changes import NONE, Store, can_change, copied
-from effactor.stream_agents._table_rules import Entry
-from effactor.streams._windows import Windows
+from effactor.stream_agents._changes import Changes, current
+from effactor.stream_agents._stores import NONE, Entry, Store, can_change
+from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
+from effactor.streams._windows import LONGEST, Windows
 from effactor.topics._topic import Key, topic
 
 if TYPE_CHECKING:
@@ -29,56 +29,74 @@ V = TypeVar("V")
 W = TypeVar("W")
 
 
-@final
-class Table(MutableMapping["Key", V]):
-    """A table of values by key. A key is a string or an integer. `app.Table(...)` creates it.
+def _changes(store: Store) -> Changes:
+    changes = current()
+    if changes is None:
+        raise RuntimeError(f"{store.where}: only an agent that handles an event can do this")
+    return changes
 
-    All code can read the table. Only an agent that handles an event can change it, also in place.
-    Reading a missing key returns the default and does not add the key.
+
+@final
+class Table(MutableMapping[Any, V]):
+    """A table of values by key. `app.Table(...)` creates it.
+
+    A key is a string, an integer, a tuple or a model. All code can read the table. Only an agent
+    that handles an event can change it, also in place. Reading a missing key returns the default
+    and does not add the key.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
     @override
-    def __getitem__(self, key: Key) -> V:
-        store = self._store
-        value: Any = store.value(key)
+    def __getitem__(self, key: Any) -> V:
+        value: V = self._store.get(current(), self._store.text_of(key))
         if value is NONE:
-            if store.default is None:
-                raise KeyError(key)
-            value = store.default()
-        if can_change(value) and store.changed().get(key) is not value:
-            before, value = value, copied(store.name, value)
-            store.lend(key, before, value)
-        return value  # type: ignore[no-any-return]
+            raise KeyError(key)
+        return value
 
     @override
-    def __setitem__(self, key: Key, value: V) -> None:
-        self._store.change(key, value)
+    def __setitem__(self, key: Any, value: V) -> None:
+        store = self._store
+        store.change(_changes(store), store.text_of(key), value)
 
     @override
-    def __delitem__(self, key: Key) -> None:
+    def __delitem__(self, key: Any) -> None:
         if key not in self:
             raise KeyError(key)
-        self._store.change(key, NONE)
+        self[key] = NONE
+
+    @override
+    def clear(self) -> None:
+        for key in self:
+            del self[key]
+
+    @override
+    def popitem(self) -> tuple[Any, V]:
+        draft = _changes(self._store).drafts[self._store]
+        while self:
+            for key in draft.left:  # to begin anew each time would pass all removed keys
+                if key in self:
+                    return key, self.pop(key)
+            draft.left = iter(self)
+        raise KeyError(f"{self._store.where} is empty")
 
     # As of a `dict`, these do not ask for the default of the table.
 
     @overload
-    def get(self, key: Key, default: None = None) -> V | None: ...
+    def get(self, key: Any, default: None = None) -> V | None: ...
     @overload
-    def get(self, key: Key, default: V | W) -> V | W: ...
+    def get(self, key: Any, default: V | W) -> V | W: ...
     @override
-    def get(self, key: Key, default: Any = None) -> Any:
+    def get(self, key: Any, default: Any = None) -> Any:
         return self[key] if key in self else default  # noqa: SIM401 - this is `get`
 
     @overload
-    def pop(self, key: Key) -> V: ...
+    def pop(self, key: Any) -> V: ...
     @overload
-    def pop(self, key: Key, default: V | W) -> V | W: ...
+    def pop(self, key: Any, default: V | W) -> V | W: ...
     @override
-    def pop(self, key: Key, default: Any = NONE) -> Any:
+    def pop(self, key: Any, default: Any = NONE) -> Any:
         if key not in self and default is not NONE:
             return default
         value = self[key]
@@ -86,23 +104,24 @@ class Table(MutableMapping["Key", V]):
         return value
 
     @override
-    def setdefault(self, key: Key, default: Any = None) -> V:
+    def setdefault(self, key: Any, default: Any = None) -> V:
         if key not in self:
             self[key] = default
         return self[key]
 
     @override
     def __contains__(self, key: Any) -> bool:
-        return self._store.has(key)
+        return self._store.has(current(), self._store.text_of(key))
 
     @override
-    def __iter__(self) -> Iterator[Key]:
-        keys = dict.fromkeys([*self._store.entries, *self._store.changed()])
-        return iter([key for key in keys if key in self])
+    def __iter__(self) -> Iterator[Any]:
+        store, changes = self._store, current()
+        values = store.visible() | ({} if changes is None else changes.drafts[store].changed())
+        return (store.key_of(text) for text, value in values.items() if value is not NONE)
 
     @override
     def __len__(self) -> int:
-        return sum(1 for _ in self)
+        return self._store.size(current())
 
     @override
     def __repr__(self) -> str:
@@ -128,7 +147,7 @@ class Values(dict[datetime, V]):
 
 
 @final
-class WindowedTable(Collection["Key"], Generic[V]):
+class WindowedTable(Collection[Any], Generic[V]):
     """A table of values by key and time window. `app.Table(..., windows=...)` creates it.
 
     `table[key]` contains the values in the windows of the current event, and `table[key] += 1`
@@ -136,66 +155,58 @@ class WindowedTable(Collection["Key"], Generic[V]):
     value in an open window.
     """
 
-    def __init__(self, store: Store, windows: Windows, default: Callable[[], V]) -> None:
+    def __init__(self, store: Windowed) -> None:
         self._store = store
-        self._windows = windows
-        self._default = default
 
-    def __getitem__(self, key: Key) -> Values[V]:
+    def __getitem__(self, key: Any) -> Values[V]:
         """Return the values in the open windows of the event, the oldest window first."""
-        known, changes = self._known(key), self._store.changes()
-        _, starts = self._store.windows_of(changes)
-        if not starts and changes.concurrency == 1 and can_change(self._default()):
-            changes.late[self._store] = None  # there is nothing that it could change in place
-        values = Values(
-            (start, known[start] if start in known else self._default()) for start in starts
-        )
-        if any(map(can_change, values.values())) and key not in self._store.changed():
-            before, values = values, values.map(partial(copied, self._store.name))
-            self._store.lend(key, known | before, known | values)
-        return values
+        store, (changes, slots) = self._store, self._slots(key)
+        if not slots and changes.intake.concurrency == 1 and store.default:
+            # There is nothing that it could change in place.
+            changes.late = store if can_change(store.default()) else changes.late
+        return Values({start: store.get(changes, slot) for start, slot in slots.items()})
 
-    def __setitem__(self, key: Key, values: Values[V]) -> None:
+    def __setitem__(self, key: Any, values: Values[V]) -> None:
         """Change the values in the windows of the event. An event without open windows is late."""
         if not isinstance(values, Values):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(
                 f"table {self._store.name!r} has a value for each window, got {quoted(values)}; "
                 "write table[key] += ..., or table[key] = table[key].map(...)"
             )
-        changes = self._store.changes()
-        _, starts = self._store.windows_of(changes)
-        if starts:
-            self._store.change(key, self._known(key) | values)
-        else:
-            self._store.check(changes, key)
-            changes.late[self._store] = None
+        store, (changes, slots) = self._store, self._slots(key)
+        for start, slot in slots.items():
+            if start in values:
+                store.change(changes, slot, values[start])
+        if not slots:
+            store.check(changes, "")
+            changes.late = store
 
-    def windows(self, key: Key) -> dict[datetime, V]:
+    def _slots(self, key: Any) -> tuple[Changes, dict[datetime, Key]]:
+        store, changes, text = self._store, _changes(self._store), self._store.text_of(key)
+        if changes.is_reporting:
+            raise RuntimeError(
+                f"{store.where}: on_window_close has no event whose windows it could use; send the "
+                "value to a topic, and change the table in an agent of that topic"
+            )
+        return changes, {start: store.slot(text, start) for start in store.timing(changes).starts}
+
+    def windows(self, key: Any) -> dict[datetime, V]:
         """Return the values of a key in all open windows, by the start of the window."""
         store = self._store
-        entry = store.entries.get(key)
-        if entry is None:
-            return {}
-        clock = store.contents.clocks[entry.partition]
-        if self._windows.time is None and store.system is not None:
-            clock = max(clock, store.system.world.now())  # also if no event has come since
-        return self._windows.open_in(entry.value, clock)
-
-    def _known(self, key: Key) -> dict[datetime, V]:
-        value = self._store.value(key)
-        return {} if value is NONE else value
+        slots = store.open_windows().get(store.text_of(key), {})
+        return {start: store.entries[slots[start]].value for start in sorted(slots)}
 
     @override
     def __contains__(self, key: Any) -> bool:
-        return bool(self.windows(key))
+        return self._store.text_of(key) in self._store.open_windows()
 
     @override
-    def __iter__(self) -> Iterator[Key]:
-        return iter([key for key in self._store.entries if key in self])
+    def __iter__(self) -> Iterator[Any]:
+        return map(self._store.key_of, list(self._store.open_windows()))
 
     @override
     def __len__(self) -> int:
-        return sum(1 for _ in self)
+        return len(self._store.open_windows())
 
     @override
     def __repr__(self) -> str:
@@ -210,15 +221,34 @@ class Tables:
         """Begin without tables; *app* is the id of the app."""
         self._app = app
         self._stores: dict[str, Store] = {}  # by the name of the changelog
+        self.timed: list[TimedStore] = []
+        self.has_event_time: bool = False  # then forwarded events must name their sources
         self._detach: list[Callable[[], None]] = []  # while it listens
 
     @overload
-    def table(self, name: str, *, type: Any = None) -> Table[Any]: ...
-    @overload
-    def table(self, name: str, *, default: Callable[[], V], type: Any = None) -> Table[V]: ...
+    def table(
+        self, name: str, *, expires: float | None = None, type: Any = None, key_type: Any = None
+    ) -> Table[Any]: ...
     @overload
     def table(
-        self, name: str, *, default: Callable[[], V], windows: Windows, type: Any = None
+        self,
+        name: str,
+        *,
+        default: Callable[[], V],
+        expires: float | None = None,
+        type: Any = None,
+        key_type: Any = None,
+    ) -> Table[V]: ...
+    @overload
+    def table(
+        self,
+        name: str,
+        *,
+        default: Callable[[], V],
+        windows: Windows,
+        on_window_close: Callable[[Any, datetime, V], object] | None = None,
+        type: Any = None,
+        key_type: Any = None,
     ) -> WindowedTable[V]: ...
     def table(
         self,
@@ -226,15 +256,29 @@ class Tables:
         *,
         default: Callable[[], Any] | None = None,
         windows: Windows | None = None,
+        on_window_close: Callable[[Any, datetime, Any], object] | None = None,
+        expires: float | None = None,
         type: Any = None,  # noqa: A002 - as of `topic`
+        key_type: Any = None,
     ) -> Table[Any] | WindowedTable[Any]:
         """Define a table, before the app starts.
 
         Args:
+            name: Name of the table.
             default: A function that returns the value of a missing key, such as `int`. None to
                 raise `KeyError`.
-            type: The type of the values, for a broker on a server. None for *default*, if it is a
-                class.
+            windows: The result of `tumbling` or `hopping`, for a value in each window.
+            on_window_close: A function, `def` or `async def`, that gets the key, the start and the
+                value of each window that closes. What it sends and changes is part of the event
+                that closes the window.
+            expires: Seconds after its last change at which a key is removed; None for never.
+            type: The type of the values. None for *default*, if it is a class.
+            key_type: The type of the keys, if they are models, or tuples of more than strings and
+                numbers.
+
+        Raises:
+            ValueError: If the name is in use, *on_window_close* is given without *windows*, or
+                *expires* with them.
         """
         where = f"table {name!r}"
         if self._detach:
@@ -243,19 +287,33 @@ class Tables:
         check_type(where, "windows", windows, Windows | None, "windows", "; write tumbling(60)")
         if default is not None or windows is not None:
             a_function(where, "default", default, "the value of a key that has none")
+        check_callable(where, "on_window_close", on_window_close, "a function", optional=True)
+        if windows is None and on_window_close is not None:
+            raise ValueError(f"{where}: on_window_close needs windows; write windows=tumbling(60)")
+        if windows is not None and expires is not None:
+            hint = "to keep a window for longer, write tumbling(..., late=...)"
+            raise ValueError(f"{where}: expires is for tables without windows; {hint}")
         if type is None:
             type = default if isclass(default) or get_origin(default) else Any  # noqa: A001
         if name in [store.name for store in self._stores.values()]:
             raise ValueError(f"{where}: the app has a table of this name already")
         kind: Any = int | float if type is int else type
         of: Any = Entry
-        entry = of[kind if windows is None else dict[datetime, kind]]
         suffix = "changelog" if windows is None else "windows-changelog"
-        changelog = topic(f"{self._app}-{name}-{suffix}", entry | None, compact=True)
-        store = self._stores[changelog.name] = Store(name, changelog, default, windows)
-        if windows is None or default is None:
-            return Table(store)
-        return WindowedTable(store, windows, default)
+        changelog = topic(f"{self._app}-{name}-{suffix}", of[kind] | datetime | None, compact=True)
+        common = name, changelog, default, key_type
+        store: Store
+        if windows is not None:
+            store = Windowed(*common, windows, on_window_close)
+            self.has_event_time |= windows.time is not None
+        elif expires is not None:
+            number(where, "expires", expires, above=True, most=LONGEST)
+            store = Expiring(*common, timedelta(seconds=expires))
+        else:
+            store = Store(*common)
+        self._stores[changelog.name] = store
+        self.timed += [store] if isinstance(store, TimedStore) else []
+        return WindowedTable(store) if isinstance(store, Windowed) else Table(store)
 
     def __len__(self) -> int:
         return len(self._stores)

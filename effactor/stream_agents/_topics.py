@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from inspect import get_annotations
-from typing import TYPE_CHECKING, Any, Final, Generic, final
+from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 
 from typing_extensions import TypeVar, dataclass_transform, override
 
@@ -13,6 +13,7 @@ from effactor._arguments import count as whole_number
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.stream_agents._handling import send
+from effactor.stream_agents._keys import key_from, key_text
 from effactor.stream_agents._replies import enveloping
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._codecs import Codec, Envelope
@@ -102,6 +103,7 @@ class AppTopic(Generic[V]):
         accepted = object if kind is object else kind | Envelope
         self._defined = [topic(name, accepted, codec=self.codec) for name in names]
         self._key_type = key_type
+        self._where = f"topic {names[0]!r}"
         self._partitions = partitions  # None if they are as many as agents need
         if partitions is not None:
             self._need(whole_number(where, "partitions", partitions))
@@ -147,16 +149,22 @@ class AppTopic(Generic[V]):
         self._need(concurrency)
         vars(self).pop("parts", None)  # which somebody may have used before
 
-    def key_of(self, value: Any, key: Key | None, partition: int | None = None) -> Key | None:
+    def key_of(self, value: Any, key: object, partition: int | None = None) -> Key | None:
         """Check a message, its key and its partition, and return the key."""
         if partition is not None:
             whole_number(f"topic {self.name!r}", "partition", partition, least=0)
-        if self._key_type is not None and not isinstance(key, self._key_type | None):
-            what = f"keys of {named(self._key_type)}"
+        kind = self._key_type
+        if kind is not None and not isinstance(key, (get_origin(kind) or kind) | None):
+            what = f"keys of {named(kind)}"
             raise TypeError(f"topic {self.name!r} must have {what}, got {quoted(key)}")
-        return self.plain.key_of(value, key)
+        return self.plain.key_of(value, None if key is None else key_text(self._where, key))
 
-    async def send(self, *, value: V, key: Key | None = None, partition: int | None = None) -> None:
+    def key_from(self, key: Key | None) -> Any:
+        """Return the key that the sender has given, from the broker's key."""
+        is_text = isinstance(key, str) and self._key_type not in {None, str, int}
+        return key_from(str(key), self._key_type) if is_text else key
+
+    async def send(self, *, value: V, key: object = None, partition: int | None = None) -> None:
         """Publish a message to the first topic, and wait until the broker has stored it.
 
         Inside an agent, it returns at once: the message is published when the event has been
@@ -168,8 +176,8 @@ class AppTopic(Generic[V]):
             partition: Number of the partition; None lets the key choose it.
 
         Raises:
-            TypeError: If the message has the wrong type, or the key is neither a string nor an
-                integer.
+            TypeError: If the message has the wrong type, or the key is no string, integer, tuple or
+                model.
             ValueError: If there is no such partition.
         """
         key = self.key_of(value, key, partition)

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 from effactor._arguments import number
 from effactor._quoting import quoted
 from effactor.programs._structure import a_function
-from effactor.programs._typevars import V
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,16 +72,14 @@ class Windows:
         step: Time from one start to the next, counted from 1970-01-01 in UTC.
         late: How long a window stays open after its end.
         time: Returns the time of an event; None for the time when it was received.
+        ahead: How far the time of an event may be after the present.
     """
 
     size: timedelta
     step: timedelta
     late: timedelta
     time: Callable[[Any], Any] | None
-
-    def time_of(self, event: Any, received: datetime) -> datetime:
-        """Return the time of an event that was received at some time."""
-        return received if self.time is None else moment("time", self.time(event))
+    ahead: timedelta
 
     def starts(self, time: datetime) -> list[datetime]:
         """List the windows that a time is in, the oldest first."""
@@ -94,17 +91,21 @@ class Windows:
         """Return whether events may still change a window when the latest event time is *clock*."""
         return clock < start + self.size + self.late
 
-    def open_in(self, values: dict[datetime, V], clock: datetime) -> dict[datetime, V]:
-        """Return the values of those windows that are open, from values by start."""
-        return {start: value for start, value in values.items() if self.is_open(start, clock)}
+    def oldest_open(self, clock: datetime) -> datetime:
+        """Return the start of the oldest window that is open at a time."""
+        return _EPOCH + ((clock - _EPOCH - self.size - self.late) // self.step + 1) * self.step
 
 
-def tumbling(size: float, *, time: Field | None = None, late: float = 0) -> Windows:
+def tumbling(
+    size: float, *, time: Field | None = None, late: float = 0, ahead: float = 3600
+) -> Windows:
     """Create windows that do not overlap. The arguments are those of `hopping`."""
-    return _windows("tumbling", size, size, time, late)
+    return _windows("tumbling", size, size, time, late, ahead)
 
 
-def hopping(size: float, step: float, *, time: Field | None = None, late: float = 0) -> Windows:
+def hopping(
+    size: float, step: float, *, time: Field | None = None, late: float = 0, ahead: float = 3600
+) -> Windows:
     """Create windows that overlap.
 
     Args:
@@ -114,17 +115,23 @@ def hopping(size: float, step: float, *, time: Field | None = None, late: float 
             `datetime` with a time zone, or the seconds since 1970. None for the time when the event
             was received.
         late: Seconds that a window stays open after its end, in event time.
+        ahead: Seconds by which the time of an event may be after the present. An event with a later
+            time is a dead letter, because it would close the windows of all others.
 
     Raises:
         ValueError: If a length is out of range.
     """
-    return _windows("hopping", size, step, time, late)
+    return _windows("hopping", size, step, time, late, ahead)
 
 
-def _windows(where: str, size: float, step: float, time: Field | None, late: float) -> Windows:
+def _windows(
+    where: str, size: float, step: float, time: Field | None, late: float, ahead: float
+) -> Windows:
     least = timedelta.resolution.total_seconds()
     number(where, "size", size, least=least, most=LONGEST)
     number(where, "step", step, least=max(least, size / _MOST), most=size)
     number(where, "late", late, most=LONGEST)
+    number(where, "ahead", ahead, most=LONGEST)
     part = None if time is None else part_of(where, "time", time)
-    return Windows(timedelta(seconds=size), timedelta(seconds=step), timedelta(seconds=late), part)
+    span = partial(timedelta, 0)
+    return Windows(span(size), span(step), span(late), part, span(ahead))

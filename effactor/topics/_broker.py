@@ -130,6 +130,7 @@ class Group(NamedTuple):
         members: Number of its members, in all processes.
         behind: For each partition, the number of messages that the group has not acknowledged.
         idle: Seconds since it has had a member; 0 if it has one, or if the broker is in memory.
+        ends: For each partition, the offset behind its last message.
     """
 
     topic: str
@@ -137,6 +138,7 @@ class Group(NamedTuple):
     members: int
     behind: tuple[int, ...]
     idle: float = 0.0
+    ends: tuple[int, ...] = ()
 
 
 def check_removed(topic: str, group: str, members: int | None) -> None:

@@ -151,7 +151,7 @@ def test_a_crash_counts_as_a_try_of_the_first_message_alone_and_leaves_nothing(
 
     seen, groups = run(main())
     assert seen == [(3, 0), (1, 1), (1, 2), (1, 0), (1, 0)]
-    assert groups == [Group("jobs", "workers", 1, (0,))]
+    assert groups == [Group("jobs", "workers", 1, (0,), 0, groups[0].ends)]
 
 
 def test_outputs_are_published_only_under_the_lease(brokers: Brokers) -> None:

@@ -279,14 +279,14 @@ def test_windows_close_after_a_restart_too(world: World) -> None:
                 yield []
 
         async with app:
-            await books.ask({"key": "a", "at": 1e9})
+            await books.ask({"key": "a", "at": 9e8})
         async with app:
             for key, at in (("b", 0), ("c", 100), ("d", 200)):
                 await books.ask({"key": key, "at": at})
             changelog = topic("bank-counts-windows-changelog", object)
             return list(await app.connected().system.topics.broker.latest(changelog))
 
-    assert world.run(body) == ["d"]
+    assert world.run(body) == ["open 0", "1970-01-01T00:03:00.000000+00:00/d"]
 
 
 @pytest.mark.parametrize("slow", [False, True])

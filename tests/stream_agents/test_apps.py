@@ -309,7 +309,7 @@ def test_what_cannot_work_is_refused_where_it_is_defined() -> None:
         (lambda: app.agent(concurrency=2)(no_stream), "must have one parameter, the stream"),
         (app.topic, "must contain at least one topic"),
         (lambda: app.topic("a", value_type="pickle"), "or one of 'json', 'raw', 'text'"),
-        (lambda: app.topic("a", key_type=Word), "key_type must be str or int"),
+        (lambda: app.topic("a", key_type=float), "key_type must be str, int, a tuple"),
         (lambda: app.timer(0), "interval"),
         (
             lambda: app.agent(app.topic("few", partitions=2), concurrency=3)(one.function),

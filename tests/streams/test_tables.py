@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
@@ -15,10 +16,11 @@ from worlds import Simulated, in_one_of_each
 from effactor import ActorSystem
 from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, hopping, tumbling
-from effactor.stream_agents._changes import Changes
+from effactor.stream_agents._changes import Changes, last_entries
 from effactor.stream_agents._tables import Tables
 from effactor.streams._joins import Both
 from effactor.topics import topic
+from effactor.topics._broker import Batch, Output
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.system import System
 
@@ -38,13 +40,32 @@ class Event(NamedTuple):
     number: int = 1
 
 
+def begin(event: Event, partition: int = 0, *, concurrency: int = 1) -> Changes:
+    """Begin to handle an event, as an intake does."""
+    system = System.here("begin")
+
+    def give_up(_batch: Any, _number: int, *letter: Any) -> None:
+        system.dead_letter(*letter)
+
+    intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
+    member, batch = SimpleNamespace(give_up=give_up), Batch("events", partition, 0, [], 0, 0)
+    changes = Changes(event, system.world.now(), (member, batch, 0), "events")
+    changes.intake, changes.number, intake.handled = intake, 1, 0
+    return changes
+
+
+def acknowledge(outputs: list[Output], *, is_stored: bool = True) -> None:
+    broker: Any = System.here("save").topics.broker
+    for publication, done in last_entries(outputs):
+        if is_stored:
+            broker.accept(*publication)
+        done(is_stored)
+
+
 def save(changes: Changes) -> None:
     """Acknowledge an event with what it changes."""
     changes.count()
-    broker: Any = System.here("save").topics.broker
-    for publication, done in changes.outputs:
-        broker.accept(*publication)
-        done(True)
+    acknowledge(changes.outputs)
 
 
 class Process:
@@ -57,14 +78,15 @@ class Process:
         windows = hopping(10, 5, time="time", late=5)
         self.windowed = self.tables.table("windowed", default=int, windows=windows)
 
-    async def handle(self, event: Event, name: str = "", *, fails: bool = False) -> None:
-        changes = Changes(event, EPOCH, name, "sums")
+    async def handle(self, event: Event, partition: int = 0) -> None:
+        save(self.change(event, partition))
+
+    def change(self, event: Event, partition: int) -> Changes:
+        changes = begin(event, partition)
         self.sums[event.key] += event.number
         self.lists[event.key].append(event.number)
         self.windowed[event.key] += event.number
-        if fails:
-            changes.forget()
-        save(changes)
+        return changes
 
     def values(self) -> Any:
         return (
@@ -107,12 +129,13 @@ def run_with(world: World, body: Callable[[ActorSystem], Awaitable[Any]], **opti
 
 
 events = st.lists(st.tuples(st.sampled_from("xy"), st.integers(0, 60)), min_size=4, max_size=15)
-# The next event of a partition is handled, or fails. Or the process that handles events crashes:
-# then its last events go to another one, which has just started, or has its tables already.
+# The next event of a partition is handled, or fails. Or those that were handled are acknowledged.
+# Or the process loses its partitions to another one, which has just started, or has its tables
+# already. It learns only later that the broker has refused its last events.
 happenings = st.lists(
     st.tuples(
         st.integers(0, 1),
-        st.sampled_from(["handle", "handle", "handle", "fail", "crash"]),
+        st.sampled_from(["handle", "handle", "handle", "fail", "acknowledge", "lose"]),
         st.integers(0, 4),
     ),
     min_size=10,
@@ -134,20 +157,29 @@ def test_tables_equal_a_recount_of_all_events(
         processes = [Process(), Process()]
         for process in processes:
             await process.tables.restore(system_of(system))
-        following = [0, 0]  # the next event of each partition
-        rest = [(part, "handle", 0) for part in (0, 1) for _ in range(200)]
-        for part, what, number in [*happenings, *rest]:
-            offset = following[part]
-            if what == "crash":
-                following[part] = max(0, offset - number)
+        following, stored = [0, 0], [0, 0]  # the next event of each partition
+        waiting: list[Output] = []
+        refused: list[Output] = []
+        rest = [(part, "handle", 0) for part in (0, 1) for _ in range(20)]
+        for part, what, number in [*happenings, *rest, (0, "acknowledge", 0)]:
+            if what == "acknowledge":
+                acknowledge(waiting)
+                acknowledge(refused, is_stored=False)
+                waiting, refused, stored = [], [], following.copy()
+            elif what == "lose":
+                acknowledge(refused, is_stored=False)
+                waiting, refused, following = [], waiting, stored.copy()
                 processes.reverse()
                 if number % 2:
                     processes[0].tables.close()
                     processes[0] = Process()
                     await processes[0].tables.restore(system_of(system))
-            elif offset < len(history[part]):
-                event, name = history[part][offset], f"events/{part}/{offset}"
-                await processes[0].handle(event, name, fails=what == "fail")
+            elif following[part] < len(history[part]):
+                changes = processes[0].change(history[part][following[part]], part)
+                if what == "fail":
+                    changes.forget()
+                changes.count()
+                waiting += changes.outputs
                 following[part] += what == "handle"
         restored = Process()
         await restored.tables.restore(system_of(system))
@@ -181,12 +213,12 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
         process = Process()
         await process.tables.restore(system_of(system))
         await process.handle(Event("a", 0, 5))
-        changes = Changes(Event("a", 0), EPOCH, concurrency=3)
+        changes = begin(Event("a", 0), concurrency=3)
         assert (process.sums["a"], process.lists["a"], process.lists["b"]) == (5, [5], [])
         with pytest.raises(RuntimeError, match="'sums': an agent with concurrency=3 can only read"):
             process.sums["a"] += 1
         save(changes)
-        changes = Changes(Event("a", 0), EPOCH, concurrency=3)
+        changes = begin(Event("a", 0), concurrency=3)
         process.lists["a"].append(6)
         with pytest.raises(
             RuntimeError, match="'lists': an agent with concurrency=3 can only read"
@@ -200,9 +232,9 @@ def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         process = Process()
         await process.tables.restore(system_of(system))
-        await process.handle(Event("a", 0), "events/0/0")
+        await process.handle(Event("a", 0), 0)
         with pytest.raises(ValueError, match=r"partitions 0 and 1 change the key 'a'.*group_by"):
-            await process.handle(Event("a", 0), "events/1/0")
+            await process.handle(Event("a", 0), 1)
 
     run_with(world, body)
 
@@ -213,7 +245,7 @@ def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -
         await process.tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
-        changes = Changes(Event("a", 0), EPOCH)
+        changes = begin(Event("a", 0))
         assert (process.sums["c"], process.lists["c"]) == (0, [])
         del process.sums["a"]
         assert "a" not in process.sums
@@ -329,7 +361,7 @@ def test_the_values_in_windows_may_change_in_place(world: World) -> None:
         table = tables.table("x", default=list[int], windows=hopping(2, 1, time="time"))
         await tables.restore(system_of(system))
         for number in (1, 2):
-            changes = Changes(Event("a", 1), EPOCH)
+            changes = begin(Event("a", 1))
             for values in table["a"].values():
                 values.append(number)
             save(changes)
@@ -344,13 +376,14 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
         table = tables.table("x", default=list[int], windows=tumbling(10, time="time"))
         await tables.restore(system_of(system))
         for time in (0, 10, 20, 5):
-            changes = Changes(Event("a", time), EPOCH)
+            changes = begin(Event("a", time))
             for values in table["a"].values():
                 values.append(time)
             save(changes)
         changelog = topic("bank-x-windows-changelog", object)
-        (entry,) = (await system_of(system).topics.broker.latest(changelog)).values()
-        return list(entry.value.values()), [letter.message.time for letter in system.dead_letters]
+        entries = (await system_of(system).topics.broker.latest(changelog)).values()
+        values = [entry.value for entry in entries if not isinstance(entry, datetime)]
+        return values, [letter.message.time for letter in system.dead_letters]
 
     assert run_with(world, body) == ([[20]], [5])
 
@@ -374,7 +407,7 @@ def test_windows_of_the_time_of_day_expire_without_events() -> None:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60))
         await tables.restore(system_of(system))
-        changes = Changes(Event("a", 0), system_of(system).world.now())
+        changes = begin(Event("a", 0))
         table["a"] += 1
         save(changes)
         before = list(table)
@@ -402,7 +435,7 @@ def test_windows_expire_after_a_recovery(world: World) -> None:
             )
         )
 
-    assert run_with(world, body) == ["new"]
+    assert [key[-3:] for key in run_with(world, body)] == ["n 0", "new", "new"]
 
 
 def test_no_window_expires_before_its_end(world: World) -> None:
@@ -411,7 +444,7 @@ def test_no_window_expires_before_its_end(world: World) -> None:
         table = tables.table("minutes", default=int, windows=tumbling(60, time="time"))
         await tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 59), Event("a", 1)):
-            changes = Changes(event, EPOCH)
+            changes = begin(event)
             table[event.key] += 1
             save(changes)
         return table.windows("a")
@@ -424,12 +457,11 @@ async def test_an_event_that_was_refused_closes_no_windows(world: World) -> None
     process = Process()
     await process.tables.restore(System.here("test"))
     for time in (100, 0):
-        changes = Changes(Event("a", time), EPOCH, f"events/0/{time}", "sums")
+        changes = begin(Event("a", time))
         process.windowed["a"] += 1
         if time:
             changes.count()
-            for _publication, done in changes.outputs:
-                done(False)
+            acknowledge(changes.outputs, is_stored=False)
         else:
             save(changes)
     assert list(process.windowed.windows("a").values()) == [1, 1]
@@ -448,12 +480,12 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
         await process.tables.restore(system_of(system))
         with pytest.raises(RuntimeError, match="'x': tables are read when the app starts"):
             define("x")
-        changes = Changes(Event("a", 0), EPOCH)
+        changes = begin(Event("a", 0))
         wrong: Any = process.windowed
         with pytest.raises(TypeError, match="has a value for each window, got 5"):
             wrong["a"] = 5
         wrong = process.sums
-        with pytest.raises(TypeError, match=r"string or an integer, got 1\.5"):
+        with pytest.raises(TypeError, match=r"a tuple or a model, got 1\.5"):
             wrong[1.5] = 5
         save(changes)
 

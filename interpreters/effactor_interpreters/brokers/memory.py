@@ -183,8 +183,9 @@ class MemoryBroker(Broker):
     async def groups(self, topic: str | None = None) -> list[Group]:
         """List the consumer groups of a topic, or of all."""
         return sorted(
-            Group(of, name, len(group.rules.members), group.rules.behind(log.ends()))
+            Group(of, name, len(group.rules.members), group.rules.behind(ends), 0.0, ends)
             for of, log in self._logs.items()
+            for ends in [tuple(log.ends())]
             for name, group in log.groups.items()
             if topic in {None, of}
         )

@@ -56,7 +56,9 @@ class Operations:
                 )
                 read = {n: max(first, offsets.get((topic, n), 0)) for n, first in firsts.items()}
                 behind = tuple(max(0, ends[number] - read[number]) for number in sorted(read))
-                found.append(Group(topic, name, sum(topic in it or not it for it in held), behind))
+                members = sum(topic in it or not it for it in held)
+                last = tuple(ends[number] for number in sorted(read))
+                found.append(Group(topic, name, members, behind, ends=last))
         return found
 
     async def remove_group(self, topic: str, name: str) -> None:

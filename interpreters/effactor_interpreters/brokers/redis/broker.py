@@ -85,8 +85,8 @@ class _Sending(NamedTuple):
 
 def _read_groups(results: list[Any]) -> list[Group]:
     return sorted(
-        Group(topic.decode(), name.decode(), members, tuple(behind), idle / 1000)
-        for topic, name, members, idle, behind, _ in results[0]
+        Group(topic.decode(), name.decode(), members, tuple(behind), idle / 1000, tuple(ends))
+        for topic, name, members, idle, behind, ends, _ in results[0]
     )
 
 
@@ -188,7 +188,7 @@ class RedisBroker(Broker):
             "the group %s has had no member for %d minutes, and holds back %d messages of the "
             "topic %s; if it is no longer used: effactor topics remove-group %s %s"
         )
-        for topic, name, _, behind, idle in _read_groups(results):
+        for topic, name, _, behind, idle, _ in _read_groups(results):
             if any(behind):
                 _log.warning(text, name, idle // 60, sum(behind), topic, topic, quote(name))
 

@@ -265,14 +265,15 @@ function own.groups(only, least)
   for _, topic in ipairs(only ~= '' and {only} or redis.call('SMEMBERS', prefix .. 'topics')) do
     local state, now, names = tidy(topic)
     for _, group in ipairs(state.groups) do
-      local idle, behind = group.members[1] and 0 or math.max(0, now - group.seen), {}
+      local idle, behind, ends = group.members[1] and 0 or math.max(0, now - group.seen), {}, {}
       for number = 0, idle >= tonumber(least) and state.partitions - 1 or -1 do
         local stream, place = key_of(topic, number), redis.call('HGET', key_of(topic), number) or 0
         local _, about = find(try('XINFO', 'GROUPS', stream), group.name, 2)
         local count = about and place - about[8]:match('%d+') + about[6] or 0
         behind[number + 1] = math.max(0, math.min(count, redis.call('XLEN', stream)))
+        ends[number + 1] = tonumber(place)
       end
-      found[#found + 1] = {topic, group.name, #group.members, idle, behind, names}
+      found[#found + 1] = {topic, group.name, #group.members, idle, behind, ends, names}
     end
   end
   return found

@@ -1,0 +1,302 @@
+"""`Store`: what a table has in this process; `Draft`: what an event has done with it.
+
+Every process of an app has all its tables whole. A change goes to all of them through the table's
+changelog, a compact topic, and a process that starts reads it first.
+
+- An event changes its `Draft`. When it has been handled, its entries are in the store at once, so
+  the next event sees them. They reach the broker with the acknowledgement: both, or neither.
+- Until the broker has answered, the store remembers what the broker has of these keys, and goes
+  back to that if the answer is no. An entry that it hears meanwhile is what the broker has: a
+  broker delivers a process's own entries before it answers, or never.
+
+Rejected: the offset of the last event in each entry, to ignore an event that comes again. An event
+whose entries are stored never comes again, and a topic that was created anew would be ignored.
+"""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from dataclasses import dataclass, fields
+from datetime import date, datetime, timedelta
+from decimal import Decimal
+from operator import ne
+from typing import TYPE_CHECKING, Any, Final, Generic, final
+
+from effactor._quoting import quoted
+from effactor.programs._typevars import V
+from effactor.stream_agents._keys import key_from, key_text
+from effactor.topics._codecs import Encoded
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor.stream_agents._changes import Changes
+    from effactor.topics._topic import Key, Topic
+    from effactor_interpreters.runtime.system.system import System
+
+NONE: Final[Any] = object()
+"""Stands for the value of a key that has none."""
+
+_FIXED: Final = {int, str, float, bool, type(None), bytes, Decimal, datetime, date, timedelta}
+
+
+def can_change(value: Any) -> bool:
+    """Tell whether a value may be changed in place: all but those of which we know better."""
+    if type(value) in _FIXED:
+        return False
+    if isinstance(value, tuple | frozenset):
+        return any(can_change(part) for part in value)  # pyright: ignore[reportUnknownVariableType]
+    settings = getattr(value, "__dataclass_params__", None)
+    if settings is None or not settings.frozen:
+        return True
+    return any(can_change(getattr(value, each.name)) for each in fields(value))
+
+
+@final
+@dataclass(slots=True)
+class Entry(Generic[V]):
+    """An entry of a changelog. The last two fields are only for windows and keys that expire.
+
+    Attributes:
+        value: Its value.
+        partition: The partition whose events change it.
+        group: The consumer group that has changed it.
+        time: The time of the event that has changed it.
+    """
+
+    value: V
+    partition: int
+    group: str = ""
+    time: datetime | None = None
+
+
+@final
+class Draft:
+    """What an event has read and changed in one table."""
+
+    left: Iterator[Any] = iter(())  # the keys that `popitem` has not come to
+
+    def __init__(self) -> None:
+        self.values: Final[dict[Key, Any]] = {}  # `NONE` removes a key
+        self.lent: Final[dict[Key, tuple[Any, Any]]] = {}  # a value, and the copy that code has got
+        self.read: Final[dict[Key, Any]] = {}  # the entries that it has seen first
+        self.growth: int = 0  # of the number of keys, by `values`
+
+    def changed(self) -> dict[Key, Any]:
+        """Return the new values, with those that were changed in place."""
+        if not self.lent:
+            return self.values
+        return self.values | {key: new for key, (old, new) in self.lent.items() if old != new}
+
+
+@final
+@dataclass(eq=False, slots=True)
+class Write:
+    """An entry on its way to the broker; None removes the key. It is the `done` of its `Output`."""
+
+    store: Store
+    key: Key
+    entry: Any
+
+    def __call__(self, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
+        self.store.settle(self, is_stored=is_stored)
+
+
+@dataclass(eq=False, slots=True)
+class _Pending:
+    stored: Any  # what the broker has
+    last: Write
+    is_heard: bool = False
+
+
+@dataclass(eq=False, repr=False)
+class Store:
+    """What a table has in this process, by the keys of its changelog."""
+
+    name: str
+    changelog: Topic[Any]
+    default: Callable[[], Any] | None
+    key_type: Any
+
+    def __post_init__(self) -> None:
+        self.where: str = f"table {self.name!r}"
+        self.system: System | None = None  # once the table has been restored
+        self._early: list[tuple[Key, Any]] | None = None  # what comes while it is restored
+        self.reset()
+
+    def reset(self) -> None:
+        """Forget all entries."""
+        self.entries: dict[Key, Any] = {}
+        self._pending: dict[Key, _Pending] = {}
+
+    # ------------------------------------------------------------ the changelog
+
+    async def restore(self, system: System) -> None:
+        """Read the changelog, as far as it has come; `receive` gets the rest."""
+        self.reset()
+        early = self._early = []
+        latest = await system.topics.broker.latest(self.changelog)
+        self._early, self.system = None, system
+        for key, entry in (*latest.items(), *early):
+            self.receive(key, entry)
+
+    def receive(self, key: Key, entry: Any) -> None:
+        """Take an entry of the changelog, which may be `Encoded`."""
+        if self._early is not None:
+            self._early.append((key, entry))
+            return
+        if isinstance(entry, Encoded):
+            entry = self.changelog.codec.decode(entry)
+        if pending := self._pending.get(key):
+            pending.stored, pending.is_heard = entry, True
+        else:
+            self.put(key, entry)
+
+    def send(self, write: Write) -> None:
+        """Take an entry that the broker is to get, so that the next event sees it already."""
+        if pending := self._pending.get(write.key):
+            pending.last = write
+        else:
+            self._pending[write.key] = _Pending(self.entries.get(write.key), write)
+        self.put(write.key, write.entry)
+
+    def settle(self, write: Write, *, is_stored: bool) -> None:
+        """Learn that the broker has an entry that was sent, or has refused it."""
+        if pending := self._pending.get(write.key):
+            if is_stored and not pending.is_heard:
+                pending.stored = write.entry
+            if pending.last is write and self._pending.pop(write.key).stored != write.entry:
+                self.put(write.key, pending.stored)
+
+    def put(self, key: Key, entry: Any) -> None:
+        """Let a key have an entry, or none."""
+        if entry is None:
+            self.entries.pop(key, None)
+        else:
+            self.entries[key] = entry
+
+    def started(self) -> System:
+        """Return the system of the app."""
+        if self.system is None:
+            raise RuntimeError(f"{self.where} has no values before its app has started")
+        return self.system
+
+    def visible(self) -> dict[Key, Any]:
+        """Return the entries that code can read."""
+        self.started()
+        return self.entries
+
+    # ------------------------------------------------------------ keys
+
+    def text_of(self, key: Any) -> Key:
+        """Return the changelog's key. A string that looks like JSON gets a space before it."""
+        if isinstance(key, str):
+            return f" {key}" if key[:1] in "[{ " else key
+        text = key_text(self.where, key)
+        if isinstance(text, str) and text not in self.entries and not self._returns(text, key):
+            what = f"the key {quoted(key)} would not be equal to itself after a restart"
+            raise TypeError(f"{self.where}: {what}; give its type with app.Table(key_type=...)")
+        return text
+
+    def _returns(self, text: str, key: Any) -> bool:
+        try:
+            return bool(self.key_of(text) == key)
+        except ValueError:
+            return False
+
+    def key_of(self, text: Key) -> Any:
+        """Do the reverse of `text_of`."""
+        if isinstance(text, int):
+            return text
+        return key_from(text, self.key_type) if text[0] in "[{" else text.removeprefix(" ")
+
+    # ------------------------------------------------------------ as an event, or none, sees it
+
+    def get(self, changes: Changes | None, key: Key) -> Any:
+        """Return the value of a key, which may be changed in place; the default; or `NONE`."""
+        entry = self.visible().get(key)
+        draft = Draft() if changes is None else changes.drafts[self]
+        if key in draft.lent:
+            return draft.lent[key][1]
+        value = draft.values.get(key, NONE)
+        if value is not NONE:
+            return value
+        draft.read.setdefault(key, self.entries.get(key))
+        if entry is not None and key not in draft.values:
+            value = entry.value
+        elif self.default is None:
+            return NONE
+        else:
+            value = self.default()
+        if not can_change(value):
+            return value
+        copy = deepcopy(value)
+        if copy != value:
+            what = "a change inside this value cannot be detected, because its copy is not equal"
+            hint = "use a Record or a dataclass, or define __eq__"
+            raise TypeError(f"{self.where}: {quoted(value)}: {what}; {hint}")
+        draft.lent[key] = value, copy
+        return copy
+
+    def has(self, changes: Changes | None, key: Key) -> bool:
+        """Tell whether a key has a value. To read a key does not add it."""
+        if changes is not None:
+            draft = changes.drafts[self]
+            draft.read.setdefault(key, self.entries.get(key))
+            if key in draft.lent and ne(*draft.lent[key]):
+                return True
+            if key in draft.values:
+                return draft.values[key] is not NONE
+        return key in self.visible()
+
+    def size(self, changes: Changes | None) -> int:
+        """Count the keys that have a value."""
+        visible, draft = self.visible(), Draft() if changes is None else changes.drafts[self]
+        added = (k for k in draft.lent if k not in visible or k in draft.values)
+        return max(0, len(visible) + draft.growth + sum(ne(*draft.lent[key]) for key in added))
+
+    def change(self, changes: Changes, key: Key, value: Any) -> None:
+        """Let an event change the value of a key, or remove it with `NONE`."""
+        self.check(changes, key)
+        draft = changes.drafts[self]
+        had = draft.values[key] is not NONE if key in draft.values else key in self.visible()
+        draft.growth += (value is not NONE) - had
+        draft.values[key] = value
+        draft.lent.pop(key, None)
+
+    def check(self, changes: Changes, key: Key) -> None:
+        """Make sure that an event may change a key."""
+        if changes.intake.concurrency > 1:
+            raise RuntimeError(
+                f"{self.where}: an agent with concurrency={changes.intake.concurrency} can only "
+                "read tables, because it handles events out of order"
+            )
+        if not changes.is_alone:
+            raise RuntimeError(
+                f"{self.where}: this code handles several events together, such as the events of a "
+                "join; send the result to a topic, and change the table in an agent of that topic"
+            )
+        old = self.entries.get(key)
+        if old is not None and old.partition != changes.partition:
+            # They are handled at the same time, and one would overwrite what the other has done.
+            raise ValueError(
+                f"{self.where}: events of partitions {old.partition} and {changes.partition} "
+                f"change the key {quoted(key)}; use stream.group_by(...) first, so that all events "
+                "of a key are in one partition"
+            )
+
+    def new_entries(self, changes: Changes) -> dict[Key, Any]:
+        """Return the entries that an event makes. This changes nothing."""
+        draft = changes.drafts[self]
+        entries: dict[Key, Any] = {}
+        for key, value in draft.changed().items():
+            if key in draft.lent:
+                self.check(changes, key)
+            old = self.entries.get(key)
+            if (read := draft.read.get(key, old)) is not old and read != old:
+                raise RuntimeError(
+                    f"{self.where}: another agent has changed {quoted(key)} while this event was "
+                    "handled; change a key in only one agent, or try again"
+                )
+            entries[key] = None if value is NONE else Entry(value, changes.partition)
+        return entries

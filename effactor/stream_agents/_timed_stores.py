@@ -1,0 +1,294 @@
+"""The stores of tables whose entries end: keys that expire, and windows that close.
+
+Only an event of the partition that changes an entry removes it from the changelog. So the removal,
+and what `on_window_close` does, is stored with that event: once, whichever worker handles it. If no
+event comes, `_clocks.py` sends a tick, an event that the agent's function does not see.
+
+Each window of a key has its own entry, so an event costs the same however many windows are open.
+The entry `open N` says from which start the windows of the partition N are open.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import OrderedDict, defaultdict
+from copy import deepcopy
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from inspect import isawaitable
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+
+from typing_extensions import override
+
+from effactor.stream_agents._stores import Entry, Store, Write
+from effactor.streams._windows import moment
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.stream_agents._changes import Changes
+    from effactor.streams._windows import Windows
+    from effactor.topics._topic import Key
+    from effactor_interpreters.runtime.system.system import System
+
+_NEVER: Final = datetime.min.replace(tzinfo=UTC)
+
+
+class WrongTime(ValueError):
+    """The time of an event cannot be right. Another try would not help."""
+
+
+class TimedStore(Store, ABC):
+    """A store whose entries end."""
+
+    @override
+    def reset(self) -> None:
+        super().reset()
+        self.groups: dict[int, str] = {}  # who has changed each partition last
+        self.latest: datetime = _NEVER  # of all events that have changed it
+
+    @override
+    def put(self, key: Key, entry: Any) -> None:
+        super().put(key, entry)
+        if type(entry) is Entry and entry.time is not None:
+            self.groups[entry.partition] = entry.group
+            self.latest = max(self.latest, entry.time)
+
+    @override
+    def new_entries(self, changes: Changes) -> dict[Key, Any]:
+        entries = super().new_entries(changes)
+        for entry in filter(None, entries.values()):
+            entry.group, entry.time = changes.intake.group, self.time_of(changes)
+        return self.removals(changes) | entries if entries or changes.is_tick else entries
+
+    def time_of(self, changes: Changes) -> datetime:
+        """Return the time of an event."""
+        return changes.time
+
+    @abstractmethod
+    def removals(self, changes: Changes) -> dict[Key, Any]:
+        """Return the entries that remove from an event's partition what has ended."""
+
+    @abstractmethod
+    def is_due(self, partition: int, clock: datetime) -> bool:
+        """Tell whether a partition has something to remove, if the event time is *clock*."""
+
+
+@final
+@dataclass(eq=False, repr=False)
+class Expiring(TimedStore):
+    """A store whose keys are gone when they have not been changed for some time."""
+
+    expires: timedelta
+
+    @override
+    def reset(self) -> None:
+        super().reset()
+        self._alive: OrderedDict[Key, Any] = OrderedDict()  # the next to expire first
+        self._gone: defaultdict[int, dict[Key, None]] = defaultdict(dict)  # but in the changelog
+
+    @override
+    async def restore(self, system: System) -> None:
+        await super().restore(system)
+        self._alive = OrderedDict(sorted(self._alive.items(), key=lambda item: item[1].time))
+
+    @override
+    def put(self, key: Key, entry: Any) -> None:
+        if self._alive.pop(key, None) is None and key in self.entries:
+            del self._gone[self.entries[key].partition][key]
+        if entry is not None:
+            entry.time = entry.time or self.started().world.now()  # it is older than the option
+            self._alive[key] = entry
+        super().put(key, entry)
+
+    @override
+    def visible(self) -> dict[Key, Any]:
+        alive, oldest = self._alive, self.started().world.now() - self.expires
+        while alive and next(iter(alive.values())).time <= oldest:
+            key, entry = alive.popitem(last=False)
+            self._gone[entry.partition][key] = None
+        return alive
+
+    @override
+    def removals(self, changes: Changes) -> dict[Key, Any]:
+        return self._gone[changes.partition]
+
+    @override
+    def is_due(self, partition: int, clock: datetime) -> bool:
+        self.visible()
+        return bool(self._gone[partition])
+
+
+@final
+@dataclass(eq=False)
+class Clock:
+    """The event time of a table, as the agent of one consumer group has seen it in this process.
+
+    Attributes:
+        sources: For each partition, the latest time from each of its sources.
+        floor: A time that all sources have reached, also those that are idle.
+        earliest: The earliest time of the events since `keep_time` has set this to None.
+    """
+
+    sources: dict[int, dict[str, datetime]] = field(default_factory=dict[int, dict[str, datetime]])
+    floor: datetime = _NEVER
+    earliest: datetime | None = None
+
+    def with_event(self, changes: Changes, time: datetime) -> datetime:
+        """Return the least of the clocks of an event's partition, if that event counts."""
+        times = self.sources.get(changes.partition, {})
+        times = times | {changes.source: max(time, times.get(changes.source, time))}
+        if len(times) < changes.intake.sources:
+            return self.floor
+        return max(self.floor, min(times.values()))
+
+    def learn(self, changes: Changes, time: datetime) -> None:
+        """Let an event count."""
+        times = self.sources.setdefault(changes.partition, {})
+        times[changes.source] = max(time, times.get(changes.source, time))
+        self.earliest = min(time, self.earliest or time)
+
+
+class Timing(NamedTuple):
+    """The time of an event, the start of the oldest window that it leaves open, and its windows."""
+
+    time: datetime
+    oldest: datetime
+    starts: list[datetime]
+
+
+@final
+@dataclass(eq=False, repr=False)
+class Windowed(TimedStore):
+    """A store with an entry for each window of each key."""
+
+    windows: Windows
+    on_close: Callable[[Any, datetime, Any], object] | None
+
+    @override
+    def reset(self) -> None:
+        super().reset()
+        self.clocks: defaultdict[str, Clock] = defaultdict(Clock)  # by consumer group
+        # The keys of the changelog, by the key of the table and by partition.
+        self._by_key: dict[Key, dict[datetime, Key]] = {}
+        self._by_start: defaultdict[int, dict[datetime, dict[Key, Key]]] = defaultdict(dict)
+        self._shown = _NEVER  # the oldest start in `_by_key`, for windows of the world's time
+
+    @staticmethod
+    def slot(text: Key, start: datetime) -> str:
+        """Return the changelog's key for a window."""
+        mark = "#" if isinstance(text, int) else "/"
+        return f"{start.isoformat(timespec='microseconds')}{mark}{text}"
+
+    @override
+    def put(self, key: Key, entry: Any) -> None:
+        old, slot = self.entries.get(key), str(key)
+        super().put(key, entry)
+        if (old is None) is (entry is None) or slot.startswith("open"):
+            return
+        start = datetime.fromisoformat(slot[:32])
+        text = int(slot[33:]) if slot[32] == "#" else slot[33:]
+        if entry is None:
+            _discard(self._by_start[old.partition], start, text)
+            _discard(self._by_key, text, start)
+            return
+        self._by_start[entry.partition].setdefault(start, {})[text] = key
+        if start >= self._shown:
+            self._by_key.setdefault(text, {})[start] = key
+
+    @override
+    def settle(self, write: Write, *, is_stored: bool) -> None:
+        if not is_stored:
+            self.clocks.clear()  # earlier events come again
+        super().settle(write, is_stored=is_stored)
+
+    def open_windows(self) -> dict[Key, dict[datetime, Key]]:
+        """Return the changelog's keys of the open windows, by key and start."""
+        now = self.started().world.now()
+        if self.windows.time is None and (oldest := self.windows.oldest_open(now)) > self._shown:
+            self._shown = oldest  # also if no event has closed the others yet
+            for partition in self._by_start:
+                for text, start in self._before(partition, oldest):
+                    _discard(self._by_key, text, start)
+        return self._by_key
+
+    def _before(self, partition: int, oldest: datetime) -> list[tuple[Key, datetime]]:
+        windows = self._by_start[partition]
+        starts = sorted(start for start in windows if start < oldest)
+        return [(text, start) for start in starts for text in windows[start]]
+
+    def timing(self, changes: Changes) -> Timing:
+        """Place an event in time."""
+        if self not in changes.timings:
+            windows, clock = self.windows, self.clocks[changes.intake.group]
+            oldest = self._oldest(changes)
+            if windows.time is None:  # the clock of the last worker may have been ahead
+                time = reached = max(changes.time, oldest)
+            elif changes.is_tick:
+                time = reached = clock.floor
+            else:
+                time = self._event_time(changes, windows.time(changes.event))
+                reached = clock.with_event(changes, time)
+            if reached > _NEVER:
+                oldest = max(oldest, windows.oldest_open(reached))
+            starts = [] if changes.is_tick else [s for s in windows.starts(time) if s >= oldest]
+            changes.timings[self] = Timing(time, oldest, starts)
+        return changes.timings[self]
+
+    def _event_time(self, changes: Changes, value: Any) -> datetime:
+        if changes.is_alone and changes.number - changes.intake.handled > 1:
+            hint = "loop over single events"
+            raise RuntimeError(f"{self.where}: a list of events has no single time; {hint}")
+        try:
+            time = moment(self.where, value)
+        except ValueError as error:
+            raise WrongTime(*error.args) from None
+        if time - changes.time > self.windows.ahead:
+            raise WrongTime(
+                f"{self.where}: the event's time {time} is more than {self.windows.ahead} after "
+                f"the present, {changes.time}; correct the sender's clock, or increase ahead=..."
+            )
+        return time
+
+    def _oldest(self, changes: Changes) -> datetime:
+        oldest: datetime = self.entries.get(f"open {changes.partition}", _NEVER)
+        return oldest
+
+    @override
+    def time_of(self, changes: Changes) -> datetime:
+        return self.timing(changes).time
+
+    def closes(self, changes: Changes) -> bool:
+        """Tell whether an event moves the clock of its partition past the end of a window."""
+        if self.timing(changes).oldest <= self._oldest(changes):
+            return False
+        return changes.is_tick or bool(changes.drafts[self].changed())
+
+    @override
+    def removals(self, changes: Changes) -> dict[Key, Any]:
+        if not self.closes(changes):
+            return {}
+        oldest = self.timing(changes).oldest
+        closed = dict.fromkeys(self.slot(*each) for each in self._before(changes.partition, oldest))
+        return {**closed, f"open {changes.partition}": oldest}
+
+    async def report(self, changes: Changes) -> None:
+        """Call `on_window_close` for each window that an event closes, the oldest first."""
+        assert self.on_close is not None
+        for text, start in self._before(changes.partition, self.timing(changes).oldest):
+            value = deepcopy(self.entries[self.slot(text, start)].value)  # the event may fail
+            made = self.on_close(self.key_of(text), start, value)
+            if isawaitable(made):
+                await made
+
+    @override
+    def is_due(self, partition: int, clock: datetime) -> bool:
+        clock = self.started().world.now() if self.windows.time is None else clock
+        starts = self._by_start[partition]
+        return bool(starts) and not self.windows.is_open(min(starts), clock)
+
+
+def _discard(groups: dict[Any, dict[Any, Key]], group: Any, member: Any) -> None:
+    members = groups.get(group)
+    if members and members.pop(member, None) is not None and not members:
+        del groups[group]
