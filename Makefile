@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis redis-server chromium kafka lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka redis-server chromium kafka faust lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -80,7 +80,7 @@ CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing \
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)
 
-test-all: $(EVERYTHING) redis-server chromium kafka
+test-all: $(EVERYTHING) redis-server chromium kafka faust
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
@@ -117,7 +117,7 @@ test-versions: $(VERSIONS:%=.venv-%/pyvenv.cfg)
 
 # `coverage run -m pytest`, not `pytest --cov`: the plugins of pytest may import
 # effactor before a plugin for coverage starts to measure. It takes about twice as long.
-coverage: $(EVERYTHING) redis-server chromium kafka
+coverage: $(EVERYTHING) redis-server chromium kafka faust
 	coverage erase
 	coverage run -m $(PYTEST) $(ALL_PATHS) $(PYTEST_ARGS)
 	coverage combine --quiet
@@ -151,6 +151,15 @@ $(KAFKA)/.ready: tests/support/kafka.pom.xml
 	rm -rf $(@D)
 	mvn --quiet --batch-mode --strict-checksums --file $< -DoutputDirectory="$(CURDIR)/$(@D)" \
 		org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+	@touch $@
+
+# faust-streaming for the tests, and quixstreams for the benchmarks, in an environment of their own.
+PEERS := .venv/share/peers
+faust: $(PEERS)/.group-faust
+
+$(PEERS)/.group-%: $(PACKAGE_READY)
+	@[ -e $(PEERS)/bin/python ] || $(PYTHON) -m venv --without-pip $(PEERS)
+	$(VENV)/bin/python -m pip --python $(PEERS)/bin/python install --quiet --group $*
 	@touch $@
 
 lint: $(call groups,lint)
@@ -190,7 +199,7 @@ $(SCRIPTS): | $(call groups,docs)
 docs: $(call groups,test docs) $(SCRIPTS)
 	sphinx-build --jobs auto --nitpicky --fail-on-warning --fresh-env --quiet docs docs/_build/html
 
-bench: $(call groups,test bench)
+bench: $(call groups,test bench) kafka faust $(PEERS)/.group-quixstreams
 	python -m benchmarks
 
 clean:

@@ -24,6 +24,9 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Mapping
 
 JARS: Final = Path(__file__).parents[2] / ".venv" / "share" / "kafka"
+PEERS: Final = JARS.with_name("peers") / "bin" / "python"
+"""The Python that has other libraries for Kafka: see `make faust`."""
+
 USER: Final = "tester"
 PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run
 
