@@ -263,13 +263,11 @@ class App:
             if yields(where, function):
                 hint = "use `async def` without yield"
                 raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
-            name, place = self.name_of(function), len(self._tasks)  # names may repeat
+            name = self.name_of(function)
 
             async def run() -> None:
                 here = self.connected()
-                call: Call = function
-                if on_leader:
-                    call = partial(here.leader.claim, f"{name} {place}", function)
+                call = here.leader.claiming(name, function) if on_leader else function
                 await schedule(partial(here.reported, name, call))
 
             self._tasks.append((name, run))

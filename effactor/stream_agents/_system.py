@@ -62,13 +62,12 @@ class AppSystem:
         for name, function in tasks:
             self.run(name, function)
 
-    def run(self, name: str, call: Call, *, agent: bool = False) -> asyncio.Task[None]:
+    def run(self, name: str, call: Call, *, agent: bool = False) -> None:
         """Let something run until the app stops. Only an *agent* may finish its work then."""
         among = self._agents if agent else self._others
         task = asyncio.create_task(self.reported(name, call), name=name)
         among.add(task)
         task.add_done_callback(among.discard)
-        return task
 
     async def reported(self, name: str, function: Call) -> None:
         """Call an async function, and report what it raises."""

@@ -71,25 +71,35 @@ class Leader:
     """The part of this worker in choosing the one that makes a call."""
 
     def __init__(self, app: App) -> None:
-        """Join the group of all workers."""
-        self._here, self._id, name = app.connected(), uuid4().hex, f"{app.id}-leader"
-        self._topic = app.topic(name, value_type=str, partitions=1)
-        self._claims: dict[str, Call] = {}
-        self._running: dict[str, asyncio.Task[None]] = {}
-        self._intake = Intake(self._topic, name, kept=True)
-        reading = self._here.run(name, Attempts(name, lambda: self._intake, self._read).run)
-        reading.add_done_callback(lambda _: self._intake.leave())
+        self._here = app.connected()
+        self._topic = app.topic(f"{app.id}-leader", value_type=str, partitions=1)
+        self._claims: dict[str, asyncio.Event] = {}  # each is set when it has come back
+        self._intake = Intake(self._topic, self._topic.name, kept=True)
+        self._here.run(self._topic.name, self._attend)
         # A broker in memory frees a partition that had no message for the time of a lease.
-        renew = partial(self._here.reported, name, lambda: self._topic.send(value=""))
-        self._here.run(name, partial(every, app.lease / 2, renew))
+        renew = partial(self._here.reported, self._topic.name, lambda: self._topic.send(value=""))
+        self._here.run(self._topic.name, partial(every, app.lease / 2, renew))
 
-    async def claim(self, name: str, call: Call) -> None:
-        """Make a call soon, if this worker is the leader and the last call has ended."""
-        self._claims[claim := f"{name} {self._id}"] = call
-        await self._topic.send(value=claim)
+    def claiming(self, name: str, call: Call) -> Call:
+        """Return what makes a call soon, if this worker is the leader and the last one is over."""
+        claim = uuid4().hex
+        granted = self._claims[claim] = asyncio.Event()
+
+        async def calls() -> None:
+            while await granted.wait():
+                await self._here.reported(name, call)
+                granted.clear()
+
+        self._here.run(name, calls)
+        return partial(self._topic.send, value=claim)
+
+    async def _attend(self) -> None:
+        try:
+            await Attempts(self._topic.name, lambda: self._intake, self._read).run()
+        finally:
+            self._intake.leave()
 
     async def _read(self) -> None:
         async for claim in StreamT[str](self._topic, self._intake):
-            call, last = self._claims.pop(claim, None), self._running.get(claim)
-            if call is not None and (last is None or last.done()):
-                self._running[claim] = self._here.run(claim.partition(" ")[0], call)
+            if claim in self._claims:
+                self._claims[claim].set()

@@ -168,7 +168,7 @@ async def test_only_the_bad_ask_of_a_list_gets_the_error(world: World) -> None:
                 await event.reply(6 // event.value)
 
     async with app:
-        found = await asyncio.gather(*map(divides.ask, (1, 0, 3)), return_exceptions=True)
+        found: Any = await asyncio.gather(*map(divides.ask, (1, 0, 3)), return_exceptions=True)
     assert (found[0], type(found[1]), found[2]) == (6, ZeroDivisionError, 2)
 
 
