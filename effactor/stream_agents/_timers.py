@@ -76,9 +76,6 @@ class Leader:
         self._claims: dict[str, asyncio.Event] = {}  # each is set when it has come back
         self._intake = Intake(self._topic, self._topic.name, kept=True)
         self._here.run(self._topic.name, self._attend)
-        # A broker in memory frees a partition that had no message for the time of a lease.
-        renew = partial(self._here.reported, self._topic.name, lambda: self._topic.send(value=""))
-        self._here.run(self._topic.name, partial(every, app.lease / 2, renew))
 
     def claiming(self, name: str, call: Call) -> Call:
         """Return what makes a call soon, if this worker is the leader and the last one is over."""

@@ -12,7 +12,7 @@ from worlds import in_one_world
 
 from effactor.errors import Unencodable
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
-from effactor.stream_agents import App, StreamT
+from effactor.stream_agents import App, StreamT, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -208,6 +208,22 @@ async def test_items_are_pairs_and_take_without_a_time_ends_the_stream(world: Wo
     assert got == [("a", 1), (None, 2)]
 
 
+async def test_a_list_is_counted_in_the_windows_of_each_of_its_events(world: World) -> None:
+    app = App("lists")
+    counts = app.Table("counts", default=int, windows=tumbling(60, time=int, late=600))
+
+    @app.agent(name="counts")
+    async def reads(stream: StreamT[int]) -> None:
+        async for times in stream.take(3, within=1):
+            counts["a"] += len(times)
+
+    async with app:
+        for time in (1, 2, 61, 62, 121):
+            await reads.cast(time)
+        await asyncio.sleep(5)
+        assert list(counts.windows("a").values()) == [2, 2, 1]
+
+
 class Dying:
     """A member whose process is killed after some acknowledgements."""
 
@@ -281,6 +297,36 @@ async def test_lists_count_once_while_workers_come_and_go(world: World, connect:
                 await asyncio.sleep(1)
         await asyncio.sleep(200)
         assert dict(counts) == {0: 50, 1: 50, 2: 49, 3: 50}
+
+
+@in_one_world
+async def test_a_partition_that_moves_within_a_batch_keeps_its_order(
+    world: World, connect: Connect
+) -> None:
+    """The worker that loses it must not go on with the later batches of a list that has failed."""
+    got, failures = list[int](), [OSError()]
+
+    def worker() -> App:
+        app = App("moves", broker=connect())
+
+        @app.agent(app.topic("in", partitions=2), name="reads")
+        async def reads(stream: StreamT[int]) -> None:
+            async for numbers in stream.take(20, within=1):
+                if len(numbers) > 1 and failures:
+                    raise failures.pop()
+                got.extend(numbers)
+                await asyncio.sleep(1)
+
+        return app
+
+    async with worker() as first:
+        for partition, numbers in ((0, [-1]), (1, range(10)), (1, range(10, 20))):
+            for number in numbers:
+                await first.agents["reads"].cast(number, partition=partition)
+            await asyncio.sleep(0.1 if partition else 3)
+        async with worker():
+            await asyncio.sleep(300)
+    assert got == list(range(-1, 20))
 
 
 async def test_an_agent_that_cannot_start_keeps_trying(world: World) -> None:
