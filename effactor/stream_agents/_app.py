@@ -423,6 +423,6 @@ def _broker_of(address: str) -> Broker | None:
         from effactor_interpreters.brokers.kafka.broker import KafkaBroker
 
         return KafkaBroker(address)
-    what = "EFFACTOR_BROKER must be 'memory', kafka://host:port, or the URL of a Redis server"
+    what = "App: broker or EFFACTOR_BROKER must be 'memory', kafka://host:port, or a URL of Redis"
     # Only the scheme: the rest may have a password.
     raise ValueError(f"{what}, not one of {quoted(address.partition(':')[0])}")

@@ -328,3 +328,15 @@ def test_the_environment_names_the_broker(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setenv("EFFACTOR_BROKER", "kafka://localhost")
     with pytest.raises(ValueError, match="EFFACTOR_BROKER must be 'memory'"):
         App("bank")
+
+
+def test_faust_s_spellings_of_a_broker_and_a_serializer_are_accepted() -> None:
+    App("bank", broker="redis://localhost")
+    with pytest.raises(ValueError, match=r"broker or EFFACTOR_BROKER must be .* 'amqp'"):
+        App("bank", broker="amqp://localhost")
+
+    class Plain(Record, serializer="json"): ...
+
+    with pytest.raises(ValueError, match='serializer must be "json"'):
+
+        class Pickled(Plain, serializer="pickle"): ...  # pyright: ignore[reportUnusedClass]
