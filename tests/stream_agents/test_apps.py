@@ -325,7 +325,7 @@ def test_what_cannot_work_is_refused_where_it_is_defined() -> None:
 def test_the_environment_names_the_broker(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("EFFACTOR_BROKER", "memory")
     App("bank")
-    monkeypatch.setenv("EFFACTOR_BROKER", "kafka://localhost")
+    monkeypatch.setenv("EFFACTOR_BROKER", "amqp://localhost")
     with pytest.raises(ValueError, match="EFFACTOR_BROKER must be 'memory'"):
         App("bank")
 
