@@ -29,6 +29,7 @@ export PYTHONDONTWRITEBYTECODE :=
 help:
 	@echo "make demo    run the examples in docs/examples"
 	@echo "make demo-redis  run the shop as processes over Redis, and kill one of them"
+	@echo "make demo-kafka  run the bank as two workers over Kafka, and kill one of them"
 	@echo "make test    run the quick tests and the examples of the README"
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
@@ -48,7 +49,7 @@ $(VENV)/bin/python:
 	$(PYTHON) -m venv $(VENV)
 
 $(USER_READY): pyproject.toml | $(VENV)/bin/python
-	$(VENV)/bin/python -m pip install --quiet --editable ".[cli,redis,topics,yaml]"
+	$(VENV)/bin/python -m pip install --quiet --editable ".[cli,kafka,redis,topics,yaml]"
 	@touch $@
 
 # Debian's pip does not know --group; pip learned it in 25.1.
@@ -130,6 +131,9 @@ demo: $(USER_READY)
 
 demo-redis: $(USER_READY) redis-server
 	@python docs/examples/checkout/demo_redis.py payment
+
+demo-kafka: $(USER_READY) kafka
+	@python tests/support/kafka_node.py python docs/examples/transfers/demo_kafka.py
 
 # $(call install,PROGRAM,PACKAGE): Debian's package; a program that is there already will do.
 install = command -v $(1) >/dev/null || { \

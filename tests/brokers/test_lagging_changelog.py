@@ -182,3 +182,22 @@ def test_a_member_waits_also_if_its_process_has_not_noticed_that_it_is_forgotten
             member.leave()
 
     on_redis(scenario)
+
+
+def test_a_key_that_a_worker_has_stored_and_never_heard_of_is_removed_too(on_redis: Any) -> None:
+    async def scenario(new_shop: NewShop) -> None:
+        (away, line), (other, _) = new_shop(), new_shop()
+        async with away.app:
+            line.lag = 2
+            await away.sell("tea")
+            await until(lambda: away.handled)
+            await asyncio.sleep(0.1)
+            line.is_cut = True
+            async with other.app:
+                await other.sell("-tea", "milk")
+                await until(lambda: "milk" in other.sold)
+                await asyncio.sleep(2 * PATIENCE)
+            line.is_cut, line.lag = False, 0
+            await until(lambda: dict(away.sold) == {"milk": 1})
+
+    on_redis(scenario)

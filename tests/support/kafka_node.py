@@ -14,7 +14,7 @@ import signal
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
@@ -136,11 +136,8 @@ class KafkaNode(KafkaAddress):
 
 
 @contextmanager
-def any_kafka() -> Generator[KafkaAddress]:
-    """Use the server that EFFACTOR_TEST_KAFKA names as HOST:PORT, or else a new node."""
-    if address := os.environ.get("EFFACTOR_TEST_KAFKA"):
-        yield KafkaAddress(address)
-        return
+def new_kafka() -> Generator[KafkaAddress]:
+    """Use a new node, with its data in a temporary folder."""
     with TemporaryDirectory(prefix="kafka") as folder:
         node = KafkaNode(Path(folder))
         try:
@@ -149,6 +146,12 @@ def any_kafka() -> Generator[KafkaAddress]:
             node.stop()
 
 
+def any_kafka() -> AbstractContextManager[KafkaAddress]:
+    """Use the server that EFFACTOR_TEST_KAFKA names as HOST:PORT, or else a new node."""
+    address = os.environ.get("EFFACTOR_TEST_KAFKA")
+    return nullcontext(KafkaAddress(address)) if address else new_kafka()
+
+
 if __name__ == "__main__":
-    with any_kafka() as server:
+    with new_kafka() as server:
         sys.exit(subprocess.call(sys.argv[1:], env={**os.environ, "EFFACTOR_BROKER": server.url}))

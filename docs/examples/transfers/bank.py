@@ -1,93 +1,98 @@
 """A bank searches the transfers of a day for fraud: `python bank.py 100000`."""
 
 import asyncio
+import os
 import sys
-from collections import Counter
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 
-from effactor.interpreters import MemoryBroker
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.topics import Encoded
 from transfers import Payment, Transfer, a_day
 
 
-class Alert(Record):
-    rule: str
-    transfer: Transfer
+class Finding(Record):
+    what: str
+    about: str
 
 
-broker = MemoryBroker()
+url = os.environ.get("EFFACTOR_BROKER", "")
+broker = KafkaBroker(url, patience=6) if url.startswith("kafka://") else MemoryBroker()
 app = App("bank", broker=broker)
-branches = app.topic("transfers")  # for senders, whose data is not checked
-transfers = app.topic("transfers", value_type=Transfer)
-payments = app.topic("payments", value_type=Payment)
-alerts = app.topic("alerts", value_type=Alert)
+branches = app.topic("transfers", partitions=4)  # for senders, whose data is not checked
+transfers = app.topic("transfers", value_type=Transfer, partitions=4)  # by account
+payments = app.topic("payments", value_type=Payment, partitions=4)  # by order
+findings = app.topic("findings", value_type=Finding, partitions=1)
 
 # For each account, the transfers of ten minutes: amounts by id.
 recent = app.Table(
     "recent", default=dict[int, int], windows=tumbling(600, time=Transfer.at, late=120)
 )
-found: Counter[str] = Counter()
+open_orders = app.Table("open-orders", default=int)  # cents by order
+found = app.Table("found", default=int)
 
 
-@app.agent(transfers, sink=[alerts])
-async def watch(stream: StreamT[Transfer]) -> AsyncIterator[Alert]:
+@app.agent(transfers, sink=[findings])
+async def watch(stream: StreamT[Transfer]) -> AsyncIterator[Finding]:
     async for transfer in stream:
         for known in recent[transfer.account].values():
             if transfer.id in known:
-                yield Alert("repeated transfer", transfer)
+                yield Finding("repeated transfer", transfer.account)
                 continue
             before = sum(known.values())
             known[transfer.id] = transfer.cents
             if len(known) == 8:
-                yield Alert("8 transfers in 10 minutes", transfer)
+                yield Finding("8 transfers in 10 minutes", transfer.account)
             if before <= 1_000_000 < before + transfer.cents:
-                yield Alert("10,000 euros in 10 minutes", transfer)
+                yield Finding("10,000 euros in 10 minutes", transfer.account)
+            if transfer.order is not None:
+                paid = Payment(transfer.order, transfer.cents, transfer.at)
+                await payments.send(key=paid.order, value=paid)
 
 
-# Each payment that a shop expects, together with its transfer.
-orders = transfers.stream(group="shops").filter(lambda transfer: transfer.order is not None)
-paid = (payments.stream(group="shops") & orders).join("order", within=300, time="at", late=120)
+# Each order comes twice, in any order: as the shop expects it, and as it was paid.
+@app.agent(payments, sink=[findings])
+async def compare(stream: StreamT[Payment]) -> AsyncIterator[Finding]:
+    async for payment in stream:
+        if payment.order not in open_orders:
+            open_orders[payment.order] = payment.cents
+            continue
+        yield Finding("orders paid", f"order {payment.order}")
+        if open_orders.pop(payment.order) != payment.cents:
+            yield Finding("wrong amount", f"order {payment.order}")
 
 
-@app.task
-async def compare() -> None:
-    async for payment, transfer in paid:
-        found["orders paid"] += 1
-        if payment.cents != transfer.cents:
-            await alerts.send(value=Alert("wrong amount", transfer))
+@app.agent(findings)
+async def report(stream: StreamT[Finding]) -> None:
+    async for finding in stream:
+        found[finding.what] += 1
 
 
-@app.agent(alerts)
-async def report(stream: StreamT[Alert]) -> None:
-    async for alert in stream:
-        found[alert.rule] += 1
+async def send(event: Transfer | Payment | Encoded) -> None:
+    if isinstance(event, Payment):
+        await payments.send(key=event.order, value=event)
+    else:
+        await branches.send(key=event.account if isinstance(event, Transfer) else None, value=event)
 
 
-async def main(number: int) -> None:
+async def all_is_handled() -> None:
+    for name in "transfers", "payments", "findings":  # each agent sends to later ones
+        while any(any(group.behind) for group in await broker.groups(name)):  # noqa: ASYNC110 - brokers have no event to wait for
+            await asyncio.sleep(0.05)
+
+
+async def main(number: int) -> dict[str, int]:
     async with app:
-        # The join would miss events that are sent before it subscribes.
-        await until(lambda: broker.members("transfers", "shops") > 0)
         for sent, event in enumerate(a_day(number), 1):
-            if isinstance(event, Payment):
-                await payments.send(value=event)
-            else:
-                await branches.send(value=event)
+            await send(event)
             if sent % 10_000 == 0:
-                await until(all_is_handled)  # a MemoryBroker keeps a limited number of events
-                print(f"{sent:>9,} events, {found.total():>6,} found", flush=True)
-        await until(all_is_handled)
-
-
-def all_is_handled() -> bool:
-    return not any(broker.unacknowledged())
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    while not condition():  # noqa: ASYNC110 - brokers have no event to wait for
-        await asyncio.sleep(0.01)
+                await all_is_handled()
+                print(f"{sent:>9,} events, {sum(found.values()):>6,} found", flush=True)
+        await all_is_handled()
+        return {str(what): times for what, times in found.items()}
 
 
 if __name__ == "__main__":
-    asyncio.run(main(int(sys.argv[1])))
-    for what, times in found.most_common():
-        print(f"{times:>9,} {what}")
+    totals = asyncio.run(main(int(sys.argv[1])))
+    for what in sorted(totals, key=lambda what: -totals[what]):
+        print(f"{totals[what]:>9,} {what}")

@@ -25,9 +25,10 @@ def count(transfers: int) -> tuple[Counter[str], int, int]:
         else:
             now = max(now, event.at)
             window = windows[event.account, int(event.at // 600)]
-            found["repeated transfer"] += event.id in window
+            is_repeated = event.id in window
+            found["repeated transfer"] += is_repeated
             window[event.id] = event.cents
-            if event.order is not None:
+            if event.order is not None and not is_repeated:
                 found["orders paid"] += 1
                 is_other = event.cents != ordered[event.order].cents
                 found["wrong amount"] += is_other
@@ -41,8 +42,7 @@ async def test_the_bank_finds_the_same_alerts_as_a_simple_loop(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     found, malformed, late = count(12_000)
-    await bank.main(12_000)
-    assert bank.found == found
+    assert await bank.main(12_000) == found
     assert min(*found.values(), malformed, late) > 0
     log = [record.getMessage() for record in caplog.records]
     lost = "%s: %d unhandled messages in total (they %s)"
