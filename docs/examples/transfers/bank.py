@@ -7,8 +7,7 @@ from collections.abc import AsyncIterator
 
 from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
-from effactor.topics import Encoded
-from transfers import Payment, Transfer, a_day
+from transfers import Event, Payment, Transfer, a_day
 
 
 class Finding(Record):
@@ -17,7 +16,7 @@ class Finding(Record):
 
 
 url = os.environ.get("EFFACTOR_BROKER", "")
-broker = KafkaBroker(url, patience=6) if url.startswith("kafka://") else MemoryBroker()
+broker = KafkaBroker(url, patience=6) if url.startswith("kafka://") else MemoryBroker(encode=True)
 app = App("bank", broker=broker)
 branches = app.topic("transfers", partitions=4)  # for senders, whose data is not checked
 transfers = app.topic("transfers", value_type=Transfer, partitions=4)  # by account
@@ -68,11 +67,13 @@ async def report(stream: StreamT[Finding]) -> None:
         found[finding.what] += 1
 
 
-async def send(event: Transfer | Payment | Encoded) -> None:
+async def send(event: Event) -> None:
     if isinstance(event, Payment):
         await payments.send(key=event.order, value=event)
+    elif isinstance(event, Transfer):
+        await transfers.send(key=event.account, value=event)
     else:
-        await branches.send(key=event.account if isinstance(event, Transfer) else None, value=event)
+        await branches.send(value=event)
 
 
 async def all_is_handled() -> None:

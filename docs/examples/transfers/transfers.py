@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from random import Random
 
 from effactor.stream_agents import Record
-from effactor.topics import Encoded
 
 DAY = 86_400  # seconds
 
@@ -23,15 +22,16 @@ class Payment(Record):
     at: float
 
 
-def a_day(transfers: int, seed: int = 0) -> list[Transfer | Payment | Encoded]:
+Event = Transfer | Payment | dict[str, str]
+
+
+def a_day(transfers: int, seed: int = 0) -> list[Event]:
     """Return the events in the order of arrival. The same arguments give the same events."""
     arrivals = sorted(_arrivals(transfers, Random(seed)), key=lambda arrival: arrival[0])
     return [event for _, event in arrivals]
 
 
-def _arrivals(
-    transfers: int, random: Random
-) -> Iterator[tuple[float, Transfer | Payment | Encoded]]:
+def _arrivals(transfers: int, random: Random) -> Iterator[tuple[float, Event]]:
     accounts = [f"account {number}" for number in range(10 + transfers // 50)]
     account, thefts = "", 0
     for number in range(transfers):
@@ -51,8 +51,7 @@ def _arrivals(
         arrives = at + random.uniform(0, 60)
         match random.randrange(1000):
             case 0:  # from a branch with old software
-                data = f'{{"id": {number}, "account": "{account}", "euros": "{cents / 100}"}}'
-                yield arrives, Encoded("transfers:Transfer", data.encode())
+                yield arrives, {"account": account, "euros": str(cents / 100)}
             case 1 | 2:  # from a branch that was offline
                 yield arrives + 3600, transfer
             case 3 | 4 | 5:
