@@ -18,7 +18,7 @@ from effactor.programs._typevars import R, V
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
-from effactor.topics._codecs import Encoded, Envelope
+from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 
@@ -36,8 +36,6 @@ Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
 
 _AT_ONCE: Final = 100
 """How many asks of `map` and `join` wait for replies at the same time."""
-
-_IN_NO_WORKER: Final = "does not run in any worker; write await app.start()"
 
 
 @final
@@ -78,7 +76,7 @@ class StreamAgent(Generic[V, R]):
         if concurrency > 1 and (step := instances.needs_order(function)):
             hint = "write concurrency=1, and start more workers"
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
-        topic.serve(concurrency, instances.types_of(function))
+        topic.serve(instances.types_of(function))
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:
         """Return the function that gives a sink what the agent yields."""
@@ -100,7 +98,8 @@ class StreamAgent(Generic[V, R]):
     ) -> Coroutine[Any, Any, None]:
         """Send an event to the agent, without waiting for a reply.
 
-        The call returns when the broker has stored the event. Inside an agent, it returns at once:
+        The call returns when the broker has stored the event, which waits there until a worker runs
+        the agent. Inside an agent, it returns at once:
         the event is sent when the agent's own event has been handled, and not if that fails.
 
         Args:
@@ -109,7 +108,8 @@ class StreamAgent(Generic[V, R]):
             partition: Number of the partition; None lets the key choose it.
 
         Raises:
-            ActorStopped: If no worker runs the agent.
+            ActorStopped: If the app has not started, and has no broker.
+            Unencodable: If the event cannot be encoded.
             TypeError: If the event has the wrong type, or the key is no string, integer, tuple or
                 model.
             ValueError: If there is no such partition.
@@ -140,11 +140,13 @@ class StreamAgent(Generic[V, R]):
             timeout: Seconds to wait for the reply; None for the app's `ask_timeout`.
 
         Returns:
-            The reply. An exception of the agent is raised; from another process, it is a
-            `RuntimeError` with the same text.
+            The reply.
 
         Raises:
-            ActorStopped: If no worker runs the agent, or the app stops.
+            Exception: What the agent raises, if its class is one of Python's own; else a
+                `RuntimeError` with the name of the class. Only the text is kept. If the agent runs
+                in this process, its exception is the `__cause__`.
+            ActorStopped: If the app stops, or a broker in memory has no worker for the agent.
             AskTimeout: If there is no reply within the timeout.
             MessageDropped: If the agent sends no reply, for example because it filters out the
                 event.
@@ -152,7 +154,7 @@ class StreamAgent(Generic[V, R]):
         try:
             return await self._ask(value, key, partition, reply_to, correlation_id, timeout)
         except HandlerFailed as failed:
-            raise failed.cause from None
+            raise failed.cause from failed.cause.__cause__
 
     async def send(
         self,
@@ -172,28 +174,21 @@ class StreamAgent(Generic[V, R]):
 
     async def _send(self, message: Any, key: object, partition: int | None) -> None:
         value = message.value if type(message) is Envelope else message
-        key = self.reached(value).key_of(value, key, partition)
+        key = self.topic.key_of(value, key, partition)
         await send(self.topic.app.connected().system, self.topic.parts[0], message, key, partition)
 
     def _publish(
         self, system: System, message: Envelope, key: object, partition: int | None
     ) -> Awaitable[None] | None:
         """Send an ask at once, also inside an agent; return what `Broker.publish` does."""
-        topic = self.reached(message.value)
+        topic = self.topic
+        if not self.running and self._runs_nowhere():  # the first is quick, for each event
+            why = "does not run in any worker; write await app.start()"
+            raise ActorStopped(self.name, message.value, why)
         key = topic.key_of(message.value, key, partition)
         # As `system.publish` does, in less time.
         system.told += 1
         return system.topics.broker.publish(topic.parts[0], message, key, None, partition)
-
-    def reached(self, value: Any) -> AppTopic[V]:
-        """Return the topic that it reads.
-
-        Raises:
-            ActorStopped: If no worker runs the agent; *value* is what it is to get.
-        """
-        if not self.running and self._runs_nowhere():  # the first is quick, for each event
-            raise ActorStopped(self.name, value, _IN_NO_WORKER)
-        return self.topic
 
     def _runs_nowhere(self) -> bool:
         """Tell whether this is certain; a broker on a server does not know it at once."""
@@ -225,9 +220,7 @@ class StreamAgent(Generic[V, R]):
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
             raise HandlerFailed(self.name, value, reply.error)
-        found: Any = reply.value
-        decode = here.system.topics.decode_with
-        return decode(self.topic.codec, found) if type(found) is Encoded else found  # type: ignore[no-any-return]
+        return here.system.topics.decode_with(self.topic.codec, reply.value)  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ many events
 

@@ -25,7 +25,7 @@ from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._timers import Call, cron, every
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
-from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries
+from effactor.topics._topic import PAUSE, TRIES, check_tries
 
 if TYPE_CHECKING:
     from collections.abc import (
@@ -51,7 +51,9 @@ class App:
     """A stream processing application: `app = App("bank")`.
 
     Its agents, tasks and timers run after `await app.start()`, or within `async with app:`. The
-    command `effactor worker MODULE` runs the app in a process of its own.
+    command `effactor worker MODULE` runs the app in a process of its own. Events, replies and the
+    values of tables are always encoded, also in memory. That needs
+    `pip install 'effactor[topics]'`.
 
     Args:
         id: Name of the application. All its workers have the same id.
@@ -86,7 +88,6 @@ class App:
         broker = broker or os.environ.get("EFFACTOR_BROKER", "")
         self._broker = _broker_of(broker) if isinstance(broker, str) else broker
         self._value_type = value_serializer
-        self.partitions: Final[dict[str, int]] = {}  # how many topics need, by name
         self.tables: Final = Tables(id)
         self.Table: Final = self.tables.table
         self._tasks: list[tuple[str, Call]] = []
@@ -121,9 +122,8 @@ class App:
                 "text" or "raw". None for the app's `value_serializer`.
             key_type: `str`, `int`, a tuple type or a model; None for all of them. Without it, the
                 key of an `Event` is the JSON text of a tuple or a model.
-            partitions: Number of partitions, which is the number of events that an agent can handle
-                at the same time in all processes. None for the largest `concurrency` of the app's
-                agents.
+            partitions: Number of partitions of a new topic; None for 1. A topic that exists keeps
+                its own. One worker has a partition at a time, so no more workers share the work.
 
         Raises:
             TypeError: If there is no name, or *key_type* is something else.
@@ -181,8 +181,8 @@ class App:
             topic: The topic to read; None for a new topic with the name of the agent.
             name: Name of the agent; None for the qualified name of the function.
             concurrency: Number of events that it handles at the same time in each process, out of
-                order. With more than one, the agent can only read tables, and cannot use `group_by`
-                and `through`.
+                order, except those of one key. With more than one, the agent can only read tables,
+                and cannot use `group_by` and `through`.
             sink: Receivers of each yielded value, called one after another: functions, `def` or
                 `async def`, topics and other agents.
             tries: The maximum number of tries for an event, as in a `Subscription`.
@@ -190,8 +190,7 @@ class App:
 
         Raises:
             TypeError: If there are sinks, and the function never yields.
-            ValueError: If the app already has an agent of this name, or the topic has too few
-                partitions.
+            ValueError: If the app already has an agent of this name.
         """
         what = "the result of app.topic(...); without a topic, write @app.agent()"
         check_type("app.agent", "topic", topic, AppTopic | None, what)
@@ -316,9 +315,6 @@ class App:
                 reason = "has not started, and its broker connects no other processes"
                 raise ActorStopped(self.id, None, f"{reason}; write await app.start()")
             here = self._system = AppSystem(self, self._broker)
-            for agent in self.agents.values():  # whose workers may start later
-                for part in agent.topic.parts:
-                    self._broker.begin(Subscription(part, agent.group))
         return here
 
     async def stop(self, *, timeout: float | None = 10.0) -> None:

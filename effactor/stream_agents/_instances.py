@@ -177,3 +177,6 @@ class TestedAgent(Generic[V, R]):
             return await self._agent.ask(value, key=key)
         except MessageDropped:
             return None
+        except RuntimeError as error:
+            cause = error if error.__cause__ is None else error.__cause__
+            raise cause from cause.__cause__

@@ -189,8 +189,9 @@ class Intake:
         self.rules: Final = rules
         subscriptions = [Subscription(e, self.group, lease=lease, **rules) for e in topic.parts]
         self.system.topics.loops[self] = None
+        shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [
-            self.system.topics.join(each, self._wake, temporary=self._ends)
+            self.system.topics.join(each, self._wake, temporary=self._ends, shared=shared)
             for each in subscriptions
         ]
         if concurrency == 1 and (stores := topic.app.tables.timed):
@@ -316,10 +317,8 @@ class Intake:
             reason = f"an agent sent no reply: {message.dropped or quoted(message.error)}"
             member.give_up(batch, number, message.value, name, reason)
             return ()
-        value = message.value
         try:
-            if type(value) is Encoded:
-                value = self.system.topics.decode(member.rules.topics, value)
+            value = self.system.topics.decode(member.rules.topics, message.value)
             self.topic.plain.key_of(value)
             return (value,)
         except (TypeError, Undecodable) as error:

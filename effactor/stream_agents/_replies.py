@@ -12,7 +12,10 @@ reason for the missing reply. An event without a reply needs no envelope.
 
 from __future__ import annotations
 
+import builtins
 import json
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
@@ -25,15 +28,21 @@ from effactor_interpreters.runtime.messages.dead_letters import FAILED
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable
 
     from effactor_interpreters.runtime.system.system import System
 
 
+_HINT: Final = "declare the type of the events with app.topic(..., value_type=...)"
+_REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"
+
+
 def enveloping(codec: Codec) -> Codec:
     """Return a codec that also supports envelopes with the types of *codec*."""
-    encode = partial(_plain, codec)
-    return codec.with_(Envelope, name="effactor:Envelope", encode=encode, decode=_envelope)
+    encode = partial(_plain, codec.with_hint(_REPLY_HINT))
+    return codec.with_(
+        Envelope, name="effactor:Envelope", encode=encode, decode=_envelope
+    ).with_hint(_HINT)
 
 
 def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
@@ -63,17 +72,20 @@ def _envelope(plain: dict[str, Any]) -> Envelope:
 _CODEC: Final = enveloping(Codec())
 
 
+def _topic(name: str, codec: Codec) -> Topic[Any]:
+    return Topic(name, Envelope, None, 1, codec, external=True)
+
+
 @final
 class Replies:
     """Sends replies, and listens to the topics on which those to this process come."""
 
-    def __init__(self, system: System, app: str, partitions: Mapping[str, int]) -> None:
-        """Begin to listen; *partitions* says how many the topics of the app have, by name."""
+    def __init__(self, system: System, app: str) -> None:
         self._system = system
-        self._partitions = partitions
         self._own = f"{app}-replies-{uuid4().hex}"
         self._listened: set[str] = set()
         self._waiting: dict[str, tuple[str, Any, Future[Envelope]]] = {}  # by correlation id
+        self._causes: dict[str, Exception] = {}  # of failures in this process, by correlation id
         self.sending: Final[set[Task[None]]] = set()
         self._broker = system.topics.broker
         self._detach = [self._broker.attach(self)]
@@ -111,18 +123,22 @@ class Replies:
         # Before it is sent: the reply may be faster than we are.
         self._waiting[number] = agent, value, future
         if name not in self._listened:  # from now on: a server takes long to begin with it
-            topic: Topic[Any] = Topic(name, Envelope, None, self._partitions.get(name, 1), _CODEC)
-            self._detach.append(self._broker.listen(topic, temporary=name == self._own))
+            self._detach.append(
+                self._broker.listen(_topic(name, _CODEC), temporary=name == self._own)
+            )
             self._listened.add(name)
         timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
         try:
             waits = send(Envelope(value, number, name))
             if waits is not None:
-                _sent = self._await(waits, partial(_fail, future))  # while the timeout counts
+                sent = self._await(waits, partial(_fail, future))  # while the timeout counts
+                # If it were stored after its end, the next event of its key could overtake it.
+                future.add_done_callback(lambda _: sent.cancel())
             return await future
         finally:
             timer.cancel()
             del self._waiting[number]
+            self._causes.pop(number, None)
 
     def send(self, name: str, reply: Envelope, codec: Codec) -> Task[None] | None:
         """Send a reply; return what is done when the broker has it, or None if it has it now.
@@ -137,9 +153,10 @@ class Replies:
         Raises:
             Unencodable: If it is a value that cannot travel.
         """
+        if reply.error is not None and reply.correlation_id in self._waiting:
+            self._causes[reply.correlation_id] = reply.error
         try:
-            topic: Topic[Any] = Topic(name, Envelope, None, self._partitions.get(name, 1), codec)
-            waits = self._broker.publish(topic, reply, None, None)
+            waits = self._broker.publish(_topic(name, codec), reply, None, None)
         except Exception as error:
             self._lose(name, reply, error)
             return None
@@ -196,10 +213,23 @@ class Replies:
             return
         waiting = self._waiting.get(reply.correlation_id)
         if waiting is not None and not waiting[2].done():
+            if reply.error is not None:
+                error = _built_in(reply.error)
+                error.__cause__ = self._causes.get(reply.correlation_id)
+                reply = replace(reply, error=error)
             waiting[2].set_result(reply)
 
     def lost(self, topic: str, message: Any, reason: str) -> None:
         """Nothing is kept here for consumer groups."""
+
+
+def _built_in(error: Exception) -> Exception:
+    """Give the error of a reply its class again, if its text names one of Python's own."""
+    name, _, text = str(error).partition(": ")
+    kind = vars(builtins).get(name)
+    with suppress(TypeError):  # it is no class, or needs other arguments
+        return kind(text) if kind and issubclass(kind, Exception) else error
+    return error
 
 
 def _fail(future: Future[Any], error: Exception) -> None:

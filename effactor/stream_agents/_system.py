@@ -11,6 +11,7 @@ from effactor.stream_agents._attempts import own_cancellation
 from effactor.stream_agents._instances import Instance
 from effactor.stream_agents._replies import Replies
 from effactor.stream_agents._timers import Call, Leader
+from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
@@ -36,11 +37,14 @@ class AppSystem:
         self._app = app
         self._agents: set[asyncio.Task[None]] = set()
         self._others: set[asyncio.Task[None]] = set()  # tasks, timers and what sends events on
+        for agent in app.agents.values():  # whose workers may start later than their senders
+            for part in agent.topic.parts:
+                self.system.topics.broker.begin(Subscription(part, agent.group))
 
     @cached_property
     def replies(self) -> Replies:
         """The asks of this process that wait for replies."""
-        return Replies(self.system, self._app.id, self._app.partitions)
+        return Replies(self.system, self._app.id)
 
     @cached_property
     def leader(self) -> Leader:

@@ -7,6 +7,7 @@ delivered again, it changes nothing.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, MutableMapping
+from dataclasses import replace
 from datetime import datetime, timedelta
 from inspect import isclass
 from typing import TYPE_CHECKING, Any, Generic, final, get_origin, overload
@@ -301,6 +302,8 @@ class Tables:
         of: Any = Entry
         suffix = "changelog" if windows is None else "windows-changelog"
         changelog = topic(f"{self._app}-{name}-{suffix}", of[kind] | datetime | None, compact=True)
+        hint = f"declare the type of its values, as in app.Table({name!r}, type=list[Order])"
+        changelog = replace(changelog, codec=changelog.codec.with_hint(hint), external=True)
         common = name, changelog, default, key_type
         store: Store
         if windows is not None:

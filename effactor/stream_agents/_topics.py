@@ -101,52 +101,28 @@ class AppTopic(Generic[V]):
         self.codec: Codec = value_type if is_codec else Codec() if kind is object else Codec(kind)
         self.plain: Final[Topic[Any]] = topic(names[0], kind, codec=self.codec)
         accepted = object if kind is object else kind | Envelope
-        self._defined = [topic(name, accepted, codec=self.codec) for name in names]
+        number = 1 if partitions is None else whole_number(where, "partitions", partitions)
+        self._defined = [
+            topic(name, accepted, partitions=number, codec=self.codec) for name in names
+        ]
         self._key_type = key_type
         self._where = f"topic {names[0]!r}"
-        self._partitions = partitions  # None if they are as many as agents need
-        if partitions is not None:
-            self._need(whole_number(where, "partitions", partitions))
 
     @cached_property
     def parts(self) -> tuple[Topic[Any], ...]:
         """The topics as `Topic` objects, for code that uses `effactor.topics`."""
-        codec, needed = enveloping(self.codec), self.app.partitions
-        return tuple(
-            replace(each, partitions=self._partitions or needed.get(each.name, 1), codec=codec)
-            for each in self._defined
-        )
-
-    def _need(self, partitions: int) -> None:
-        """Let all who use the topics in this app know of so many partitions."""
-        needed = self.app.partitions
-        needed.update({name: max(partitions, needed.get(name, 1)) for name in self.topics})
+        codec = enveloping(self.codec)
+        return tuple(replace(each, codec=codec, external=True) for each in self._defined)
 
     @property
     def name(self) -> str:
         """Name of the first topic, to which messages are sent."""
         return self.topics[0]
 
-    def serve(self, concurrency: int, types: Iterable[Any]) -> None:
-        """Learn of an agent that reads the topic.
-
-        Args:
-            concurrency: How many events it handles at once, each of another partition.
-            types: Those of its events and replies, as far as they are known.
-
-        Raises:
-            ValueError: If the topic has fewer partitions.
-        """
-        partitions = self._partitions
-        if partitions is not None and partitions < concurrency:
-            raise ValueError(
-                f"topic {self.name!r} has {partitions} partitions, and an agent handles one event "
-                f"of each partition at a time; write partitions={concurrency}, or "
-                f"concurrency={partitions}"
-            )
+    def serve(self, types: Iterable[Any]) -> None:
+        """Learn the types that an agent of the topic declares for its events and replies."""
         for each in types:
             self.codec = self.codec.with_(each)
-        self._need(concurrency)
         vars(self).pop("parts", None)  # which somebody may have used before
 
     def key_of(self, value: Any, key: object, partition: int | None = None) -> Key | None:

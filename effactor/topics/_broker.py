@@ -73,7 +73,7 @@ class Batch(NamedTuple):
         messages: The messages, each with its key or None. They may be `Encoded`, `Resent`,
             or an `Envelope` if that is among the classes of the topic.
         tries: How often the first message was tried before.
-        lease: Number of the member's lease.
+        lease: Number of the member's lease. Batches that are taken ahead have the same.
         ids: Numbers for the ids of the messages, if offsets may be reused or have gaps.
     """
 
@@ -342,7 +342,8 @@ class Broker(ABC):
             The new member.
 
         Raises:
-            ValueError: If the topic has another number of partitions for this broker.
+            ValueError: If the topic has another number of partitions for this broker, and is not
+                `external`.
         """
 
     def members(self, topic: str, group: str) -> int | None:
@@ -413,9 +414,11 @@ def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
     return ValueError(f"{what}; use the same number everywhere")
 
 
-def no_partition(topic: Topic[Any], partition: int, known: int) -> ValueError:
-    """Return the error for a partition that a topic does not have."""
-    return ValueError(f"topic {topic.name!r} has partitions 0 to {known - 1}, got {partition!r}")
+def check_partition(topic: Topic[Any], partition: int | None) -> None:
+    """Refuse a partition that a topic does not declare."""
+    if partition is not None and partition >= topic.partitions:
+        what = f"topic {topic.name!r} declares partitions 0 to {topic.partitions - 1}"
+        raise ValueError(f"{what}, got {partition}; declare more with partitions=...")
 
 
 def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capacity: int) -> None:

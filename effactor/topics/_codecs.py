@@ -186,6 +186,7 @@ class Codec:
     """
 
     _forms: tuple[_Form, ...]
+    _hint: str = field(default="", compare=False)
 
     def __init__(self, *types: Any) -> None:
         """Declare types.
@@ -236,6 +237,15 @@ class Codec:
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(*self._forms, *forms)
 
+    def with_hint(self, hint: str) -> Codec:
+        """Return an equal codec whose `Unencodable` errors end with this way out.
+
+        :meta private:
+        """
+        codec = Codec(self)
+        object.__setattr__(codec, "_hint", f"; {hint}")
+        return codec
+
     def encode(self, message: object) -> Encoded:
         """Encode a message as JSON, and check that decoding returns an equal message.
 
@@ -245,18 +255,19 @@ class Codec:
         """
         form = self._writers.get(type(message))
         if form is None:
-            reason = f"its type is not declared; write Codec({type(message).__name__})"
-            raise Unencodable(message, reason)
+            hint = self._hint or f"; write Codec({type(message).__name__})"
+            raise Unencodable(message, f"its type is not declared{hint}")
         name, write = form
         try:
             data = write(message)
             why = why_changed(message, self._readers[name](data))
-        except MemoryError:
+        except (MemoryError, Unencodable):  # the second is of the value in an envelope
             raise
         except Exception as error:
-            raise Unencodable(message, why_not(message, error, self._encoder.encode)) from error
+            why = why_not(message, error, self._encoder.encode)
+            raise Unencodable(message, why + self._hint) from error
         if why:
-            raise Unencodable(message, why)
+            raise Unencodable(message, why + self._hint)
         return Encoded(name, data)
 
     def decode(self, encoded: Encoded) -> Any:

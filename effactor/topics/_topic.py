@@ -138,9 +138,14 @@ class Topic(Generic[Published]):
             raise UndecodableError(name, data, what)
         return message
 
-    def partition_of(self, key: Key) -> int:
-        """Return the number of the partition for a key. It is the same in all processes."""
-        return crc32(str(key).encode("utf-8", "surrogatepass")) % self.partitions
+    def partition_of(self, key: Key, partitions: int | None = None) -> int:
+        """Return the number of the partition for a key, in memory and on Redis.
+
+        Args:
+            key: The key.
+            partitions: How many the topic has at the broker; None for as many as it declares.
+        """
+        return crc32(str(key).encode("utf-8", "surrogatepass")) % (partitions or self.partitions)
 
 
 @overload

@@ -254,7 +254,7 @@ def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
     run: Any, broker: str, kind: str
 ) -> None:
     async def scenario(shop: Shop) -> None:
-        _, stop = await shop.start(kind, Paid)
+        _, stop = await shop.start(kind, Paid | int)  # an app's one type is found by its fields
         key = "{}" if kind == "mailbox" else "ada"  # a mailbox has the options there
         await (await shop.system()).publish(topic("jobs", Refunded), Refunded("7"), key=key)
         await asyncio.sleep(1)

@@ -182,7 +182,7 @@ def test_no_output_of_an_agent_is_lost_in_silence(
         broker = RedisBroker(RedisModel(), capacity=3, overflow="drop_oldest")
         app = stream_agents.App("shop", broker=broker)
         numbers = app.topic("numbers", value_type=int)
-        doubles = app.topic("doubles", value_type=int, partitions=partitions)
+        doubles = topic("doubles", int, partitions=partitions)
 
         @app.agent(numbers, name="double", sink=[doubles])
         async def double(stream: stream_agents.StreamT[int]) -> AsyncIterator[int]:

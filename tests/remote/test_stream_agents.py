@@ -6,10 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any
 
-import pytest
-
 from effactor import stream_agents as faust
-from effactor.errors import ActorStopped
 
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run
@@ -63,14 +60,17 @@ def test_workers_share_events_and_tables_also_when_one_stops(run: Run) -> None:
     assert sorted(heard) == sorted(replies)
 
 
-def test_an_ask_with_no_worker_in_reach_fails_at_once(run: Run) -> None:
-    async def scenario(connect: Connect) -> float:
-        _, add = worker(connect, [])
-        began = asyncio.get_running_loop().time()
-        for send in (add.ask, add.cast):
-            with pytest.raises(ActorStopped, match="does not run in any worker"):
-                await send(Add("a", 1))
+def test_events_wait_for_the_first_worker_and_while_workers_restart(run: Run) -> None:
+    async def scenario(connect: Connect) -> list[str]:
+        heard: list[str] = []
+        _, add = worker(connect, [])  # which only sends
+        for _ in range(2):
+            await add.cast(Add("a", 1), key="a")
+            ask = asyncio.create_task(add.ask(Add("a", 1), key="a"))
+            await asyncio.sleep(1)
+            async with worker(connect, [])[0]:
+                heard.append(await ask)
         await add.topic.app.stop()
-        return asyncio.get_running_loop().time() - began
+        return heard
 
-    assert run(scenario) < 1
+    assert run(scenario) == ["a 2", "a 4"]

@@ -118,7 +118,10 @@ def test_any_value_can_be_changed_in_place(world: World) -> None:
 
     async def body(_: ActorSystem) -> Any:
         app = App("shop")
-        baskets, pairs = app.Table("baskets", default=Basket), app.Table("pairs", default=pair)
+        baskets, pairs = (
+            app.Table("baskets", default=Basket),
+            app.Table("pairs", default=pair, type=tuple[list[int], int]),
+        )
         opaque = app.Table("opaque", default=Opaque)
 
         @app.agent(name="shops")

@@ -311,10 +311,6 @@ def test_what_cannot_work_is_refused_where_it_is_defined() -> None:
         (lambda: app.topic("a", value_type="pickle"), "or one of 'json', 'raw', 'text'"),
         (lambda: app.topic("a", key_type=float), "key_type must be str, int, a tuple"),
         (lambda: app.timer(0), "interval"),
-        (
-            lambda: app.agent(app.topic("few", partitions=2), concurrency=3)(one.function),
-            "write partitions=3, or concurrency=2",
-        ),
     ]
     for define, why in refused:
         with pytest.raises((TypeError, ValueError)) as error:

@@ -14,7 +14,7 @@ from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDrop
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
 from effactor.streams import every, stream_of
-from effactor.topics import Encoded
+from effactor.topics import Encoded, topic
 from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
@@ -45,12 +45,9 @@ def adding(app: App) -> Any:
     return add
 
 
-@pytest.mark.parametrize("encode", [False, True])
-def test_an_ask_ends_with_the_first_value_or_the_reason_for_none(
-    world: World, *, encode: bool
-) -> None:
+def test_an_ask_ends_with_the_first_value_or_the_reason_for_none(world: World) -> None:
     async def asked(_: ActorSystem) -> list[Any]:
-        app = App("sums", broker=MemoryBroker(encode=encode))
+        app = App("sums")
         add = adding(app)
         async with app:
             return [
@@ -68,8 +65,7 @@ def test_an_ask_ends_with_the_first_value_or_the_reason_for_none(
     assert "sent no reply" in str(without)
     assert isinstance(filtered, MessageDropped)
     assert "filtered out" in str(filtered)
-    assert isinstance(failed, RuntimeError if encode else ValueError)
-    assert "-1" in str(failed)
+    assert repr(failed) == "ValueError('-1')"
 
 
 @pytest.mark.parametrize("ordered", [True, False])
@@ -149,14 +145,13 @@ def test_an_ask_that_nobody_can_hear_fails_at_once(world: World) -> None:
         told: list[str] = []
         others = App("sums", broker=MemoryBroker())
         for app in (App("sums"), others):
-            for send in (adding(app).ask, app.agents["adder"].cast):
-                with pytest.raises(ActorStopped) as failed:
-                    await send(Add(1, 1))
-                told.append(str(failed.value))
+            with pytest.raises(ActorStopped) as failed:
+                await adding(app).ask(Add(1, 1))
+            told.append(str(failed.value))
         await others.stop()
         return told
 
-    alone, *_, no_worker, _ = world.run(body)
+    alone, no_worker = world.run(body)
     assert "sums has not started" in alone
     assert "adder does not run in any worker" in no_worker
 
@@ -178,7 +173,7 @@ def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
                 yield len(value)
 
         async with worker:
-            with pytest.raises(MessageDropped, match="topic 'adding' has messages of"):
+            with pytest.raises(MessageDropped, match="Expected `object`, got `str`"):
                 await adder.ask("text")
             with pytest.raises(TypeError, match="topic 'adding' has messages of"):
                 await worker.agents["adder"].ask("text")
@@ -464,7 +459,7 @@ def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) ->
             broker = app.connected().system.topics.broker
             for data in (b"{}", b"7", b'{"type":"int","value":0,"correlation_id":["7"]}'):
                 for name in ("effactor:Envelope", "shop:Order"):
-                    broker.publish(shared.parts[0], Encoded(name, data), None, None)
+                    broker.publish(topic("shared", object), Encoded(name, data), None, None)
             return await ask
 
     assert world.run(body) == 3

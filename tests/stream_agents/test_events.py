@@ -448,7 +448,7 @@ def test_events_are_grouped_by_the_name_of_a_field(world: World, event: Any) -> 
     async def body(_: ActorSystem) -> Any:
         app = App("bank")
 
-        @app.agent(name="books")
+        @app.agent(app.topic("events", value_type=type(event)), name="books")
         async def books(stream: StreamT[Any]) -> AsyncIterator[Any]:
             async for each in stream.group_by("account").events():
                 yield each.key

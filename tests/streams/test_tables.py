@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections import defaultdict
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
@@ -382,7 +383,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
             save(changes)
         changelog = topic("bank-x-windows-changelog", object)
         entries = (await system_of(system).topics.broker.latest(changelog)).values()
-        values = [entry.value for entry in entries if not isinstance(entry, datetime)]
+        values = [json.loads(it.data)["value"] for it in entries if it.type_name.endswith("Entry")]
         return values, [letter.message.time for letter in system.dead_letters]
 
     assert run_with(world, body) == ([[20]], [5])

@@ -21,9 +21,9 @@ from effactor.topics._broker import (
     Output,
     Resent,
     StoredLetter,
+    check_partition,
     check_removed,
     no_group,
-    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -100,10 +100,7 @@ class MemoryBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
     ) -> Any:
         """Encode a message if that is wanted."""
-        log = self._logs.get(topic.name)
-        known = topic.partitions if log is None else len(log.partitions)
-        if partition is not None and partition >= known:
-            raise no_partition(topic, partition, known)
+        check_partition(topic, partition)
         encoded = topic.codec.encode(message) if self._encode or topic.external else message
         return topic, encoded, key, message is None, partition
 
@@ -263,16 +260,16 @@ class _Log:
 
     def check(self, topic: Topic[Any]) -> None:
         """Refuse a topic with another number of partitions."""
-        if len(self.partitions) != topic.partitions:
+        if len(self.partitions) != topic.partitions and not topic.external:
             raise wrong_partitions(topic, len(self.partitions))
 
     def number_for(self, topic: Topic[Any], key: Key | None, given: int | None) -> int:
         """Choose the partition of a message."""
         self.check(topic)
         if given is not None:
-            return given
+            return given % len(self.partitions)
         if key is not None:
-            return topic.partition_of(key)
+            return topic.partition_of(key, len(self.partitions))
         self._turn = (self._turn + 1) % len(self.partitions)
         return self._turn
 

@@ -48,7 +48,7 @@ class Bank:
     def __init__(self, play: Play, *, loses: float) -> None:
         self.play = play
         self.loses = loses
-        self.broker = MemoryBroker(encode=play.chance(0.2))
+        self.broker = MemoryBroker()
         self.is_server = play.chance(0.3)  # then each message takes a moment
         self.partitions = play.random.randint(1, 3)
         self.numbers: list[list[int]] = [[], [], []]  # of the deals in each partition
@@ -58,7 +58,6 @@ class Bank:
         self.handled: dict[int, Deal] = {}  # in this order
         self.asked = set[int]()
         self.failed = set[int]()  # those that need not come again: left out, or their askers know
-        self.overtaken = set[int]()  # asks that timed out before the broker had them
         self.heard = set[int]()  # by the sink
         self.workers: list[Worker] = []
         self.busy = 0  # how many agents are handling a deal
@@ -77,7 +76,7 @@ class Bank:
         if self.tries[deal.number] > 1:
             self.play.seen["again"] += 1
             return
-        in_order = self.latest[deal.account] < deal.number or deal.number in self.overtaken
+        in_order = self.latest[deal.account] < deal.number
         self.play.ledger.demand(in_order, "each account's deals come in order", deal)
         self.latest[deal.account] = max(self.latest[deal.account], deal.number)
 
@@ -361,10 +360,8 @@ async def agents_in_trouble(play: Play) -> None:
                     play.ledger.demand(reply == deal.number, "replies are those of the event")
                 else:
                     await client.books.cast(deal, key=account)
-            except (ActorStopped, AskTimeout, Boom, MessageDropped, RuntimeError) as error:
+            except (ActorStopped, AskTimeout, MessageDropped, RuntimeError) as error:
                 play.seen[type(error).__name__] += 1
-                if isinstance(error, AskTimeout) and deal.number not in bank.asked:
-                    bank.overtaken.add(deal.number)
             if play.chance(0.3):
                 await asyncio.sleep(play.pause())
 
@@ -430,7 +427,7 @@ async def joins_of_topics(play: Play) -> None:
 
 async def events_on_their_way(play: Play) -> None:
     """Events fail in steps, go through other topics, and are handled several at once."""
-    broker = MemoryBroker(encode=play.chance(0.2))
+    broker = MemoryBroker()
     partitions, sends = play.random.randint(1, 3), play.random.choice(["group_by", "through"])
     is_merged, ordered = play.chance(0.5), play.chance(0.5)
     sums, latest, tries = Counter[str](), Counter[str](), Counter[int]()
@@ -496,7 +493,7 @@ async def events_on_their_way(play: Play) -> None:
                     await agent.cast(deal, key=account)
             except AskTimeout:
                 play.seen["AskTimeout"] += 1
-            except (Boom, RuntimeError) as error:
+            except RuntimeError as error:
                 play.seen[type(error).__name__] += 1
                 # Of events that are handled together, all hear of a failure.
                 own = name == "fetches" or fails

@@ -93,7 +93,7 @@ MET: dict[str, tuple[str, ...]] = {
         "MessageDropped",
     ),
     "joins_of_topics": ("inner join", "left join", "outer join"),
-    "events_on_their_way": ("group_by", "through", "Boom"),
+    "events_on_their_way": ("group_by", "through", "RuntimeError"),
     "processes_in_trouble": ("handled again", "a start without an answer", *cluster.STRIKES),
     "processes_in_calm": ("lost command", "lost reply"),
     "asks_between_processes": ("AskLost", "ActorStopped", "AskTimeout", *remote.ALL_STRIKES),

@@ -18,9 +18,9 @@ from effactor.errors import MailboxFull
 from effactor.topics._broker import (
     Broker,
     Group,
+    check_partition,
     check_removed,
     no_group,
-    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -39,6 +39,7 @@ from effactor_interpreters.brokers.redis.consumer_group import (
     Publication,
     RedisMember,
     Witness,
+    partitions_of,
 )
 from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
@@ -80,7 +81,7 @@ class _Sending(NamedTuple):
 
     @property
     def place(self) -> tuple[str, int]:
-        return self.topic.name, self.commands[0][3]
+        return self.topic.name, self.commands[0][3] % self.topic.partitions
 
 
 def _read_groups(results: list[Any]) -> list[Group]:
@@ -296,18 +297,16 @@ class RedisBroker(Broker):
         if key is None:
             # Processes that send only one message do not all begin with the same partition.
             self._turns[name] = (self._turns[name] or int(self.session.process, 16)) + 1
+        check_partition(topic, partition)
         if partition is None:
-            partition = (
-                self._turns[name] % topic.partitions if key is None else topic.partition_of(key)
-            )
-        elif partition >= topic.partitions:
-            raise no_partition(topic, partition, topic.partitions)
+            most = 2**32 if topic.external else topic.partitions  # the server divides by its own
+            partition = self._turns[name] % most if key is None else topic.partition_of(key, most)
         origin = b""
         if sender is not None and (self._wanted[name] or self._wanted[""]):
             self._number += 1
             origin = f"{self.session.process}/{self._number}".encode()
             self._senders[origin] = sender
-        how = topic.partitions, partition, self._groups.get(name, b""), known, packed, origin
+        how = partitions_of(topic), partition, self._groups.get(name, b""), known, packed, origin
         commands: list[tuple[Any, ...]] = [("publish", name, *how, capacity, rule)]
         if topic.compact:
             latest = f"{self.session.prefix}latest:{name}"
@@ -440,7 +439,7 @@ class RedisBroker(Broker):
     def begin(self, subscription: Subscription[Any]) -> None:
         """Let the server keep messages for a group, also if it loses its keys."""
         topic: Any = subscription.topics
-        begin = "begin", topic.name, topic.partitions, subscription.group
+        begin = "begin", topic.name, partitions_of(topic), subscription.group
 
         def remember(results: list[bytes]) -> None:
             self._learn(topic.name.encode(), results[0])

@@ -63,6 +63,11 @@ _SLOW: Final = 1.0
 """Seconds for which a member takes nothing after its outputs have exceeded a capacity."""
 
 
+def partitions_of(topic: Topic[Any]) -> int:
+    """Return the number of partitions for the script: negative if it is only for a new topic."""
+    return -topic.partitions if topic.external else topic.partitions
+
+
 class Publication(NamedTuple):
     """What publishes an output; *read* learns the results, and says if the partition is full."""
 
@@ -143,7 +148,7 @@ class RedisMember:
         self._clock = asyncio.get_running_loop().time
         # For so long attending counts: with a short lease, others need not wait for the patience.
         self._span = min(session.patience, max(self._lease, session.patience / 4))
-        self._partitions = [_Partition(number) for number in range(topic.partitions)]
+        self._partitions: list[_Partition] = []  # known when it has attended
         self._share: deque[_Partition] = deque()  # in the order in which they are tried
         self._ready: Batch | None = None
         self._error: Exception | None = None
@@ -219,7 +224,7 @@ class RedisMember:
 
     def woken(self, partition: bytes = b"", place: bytes = b"") -> None:
         """Learn of a message; without arguments, that anything may have changed."""
-        if partition:
+        if partition and int(partition) < len(self._partitions):
             found = self._partitions[int(partition)]
             found.news = max(found.news, int(place))
         else:
@@ -297,10 +302,11 @@ class RedisMember:
         self._attends_at = sent + self._span / 3
         how = self._group, self.name, state, round(1000 * self._span)
         forgets = [command for each in self._partitions for command in self._forget(each, 1)]
-        attend = "attend", topic.name, topic.partitions, *how
+        attend = "attend", topic.name, partitions_of(topic), *how
         (count, self._attended, *share), *_ = await self._session.call(attend, *forgets)
-        if int(count) != topic.partitions and not self.leaves:
+        if int(count) != topic.partitions and not (self.leaves or topic.external):
             raise wrong_partitions(topic, int(count))
+        self._partitions += map(_Partition, range(len(self._partitions), int(count)))
         self._listed_until = sent + self._span
         if set(share) != {each.number for each in self._share}:
             self._share = deque(each for each in self._partitions if each.number in share)
@@ -355,7 +361,8 @@ class RedisMember:
         first = next(iter(partition.open), None)
         publications: list[Publication] = [output.publication for output in outputs]
         sinks = list({each.topic.name: each.topic for each in publications}.values())
-        commands: list[tuple[Any, ...]] = [("fits", sink.name, sink.partitions) for sink in sinks]
+        fixed = [sink for sink in sinks if not sink.external]
+        commands: list[tuple[Any, ...]] = [("fits", sink.name, sink.partitions) for sink in fixed]
         if is_fenced := bool(outputs or first or not self._has_time(partition)):
             last = next(reversed(partition.open), handled[-1] if handled else "0")
             commands.append(("holds", *where, self.name, last))
@@ -368,7 +375,7 @@ class RedisMember:
             commands.append(("XCLAIM", *where, self.name, 0, first, "JUSTID"))
         commands += self._forget(partition, _KEPT)
         results = await self._session.call(*commands, once=is_fenced)
-        for sink, known in zip(sinks, results, strict=False):
+        for sink, known in zip(fixed, results, strict=False):
             if known != 1:
                 raise wrong_partitions(sink, int(known))
         is_held = not is_fenced or results[at - 1] == 1

@@ -214,9 +214,16 @@ local function group_of(topic, state, partitions, name, now)
   return group
 end
 
+-- A negative number of partitions is only for a new topic: one that exists keeps its own.
+local function count_of(topic, partitions)
+  if partitions:sub(1, 1) ~= '-' then return partitions end
+  return redis.call('HGET', key_of(topic), 'partitions') or partitions:sub(2)
+end
+
 -- Let groups begin. Return the field `groups`.
 function own.begin(topic, partitions, ...)
   local state, now = state_of(topic), math.floor(microseconds() / 1000)
+  partitions = count_of(topic, partitions)
   for _, name in ipairs({...}) do group_of(topic, state, partitions, name, now) end
   return settle(topic, state, now)
 end
@@ -224,7 +231,7 @@ end
 -- Note that a member is "active" or "stuck", or that it "leaves" or "ends" its group. Return the
 -- number of partitions, the time, and its share.
 function own.attend(topic, partitions, name, member, how, span)
-  local state, time = state_of(topic), microseconds()
+  local state, time, partitions = state_of(topic), microseconds(), count_of(topic, partitions)
   local now = math.floor(time / 1000)
   local group, result = group_of(topic, state, partitions, name, now), {state.partitions, time}
   if state.partitions ~= tonumber(partitions) then return result end
@@ -383,6 +390,8 @@ end
 -- what is wrong; the message that was dropped, or ''; the group that holds a full partition back,
 -- or ''; and `groups` if it has changed.
 function own.publish(topic, partitions, partition, groups, key, message, sender, capacity, rule)
+  partitions = count_of(topic, partitions)
+  partition = string.format('%d', partition % partitions)
   local fields = {partition, 'id', 'wake:' .. partition, 'floor:' .. partition,
     'partitions', 'groups', 'quiet'}
   local at, lost, slowest = redis.call('HMGET', key_of(topic), unpack(fields)), '', ''

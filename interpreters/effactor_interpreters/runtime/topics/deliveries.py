@@ -31,7 +31,7 @@ from effactor_interpreters.runtime.messages.replies import settle
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.topics._broker import Batch, Broker, Output
+    from effactor.topics._broker import Batch, Member, Output
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.system.system import System
 
@@ -45,16 +45,16 @@ class Deliveries:
         system: System,
         rules: Subscription[Any],
         wake: Callable[[], None],
-        broker: Broker,
+        member: Member,
         *,
-        temporary: bool,
+        stores: bool,
     ) -> None:
         self.system: Final = system
         self.rules: Final = rules
+        self._topic = cast("Topic[Any]", rules.topics)
         self._wake = wake
-        self._member = broker.join(rules, wake, temporary=temporary)
-        # Nobody could read or drop the dead letters of a broker that the system has made itself.
-        self._stores = broker is not system.topics.own
+        self._member = member
+        self._stores = stores  # whether the broker is to keep dead letters
         self._letters: dict[tuple[int, int], tuple[Batch, Output]] = {}  # not acknowledged yet
         self._paused: asyncio.Task[bool] | None = None
         self._batch: Batch | None = None  # that waits for the end of this pause
@@ -111,7 +111,7 @@ class Deliveries:
         if type(message) is not Encoded:
             return (message,)
         try:
-            return (self.system.topics.decode(cast("Topic[Any]", self.rules.topics), message),)
+            return (self.system.topics.decode(self._topic, message),)
         except Undecodable as error:
             if self.rules.undecodable != "skip":
                 why = "its entry at the server is malformed" if message is MALFORMED else error
@@ -141,7 +141,8 @@ class Deliveries:
         received = batch.messages[number][0]
         if type(received) is Resent and received.group != self.rules.group:
             return
-        self.system.dead_letter(message, target, reason, lost)
+        system = self.system
+        system.dead_letter(system.topics.readable(self._topic, message), target, reason, lost)
         if self._stores:
             output = self._member.give_up(batch, number, one_line(reason, 2000))
             self._letters.setdefault((id(batch), number), (batch, output))

@@ -24,6 +24,7 @@ from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.topics.deliveries import Deliveries
 from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
+from effactor_interpreters.runtime.topics.lanes import Lanes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -81,6 +82,7 @@ class Subscriptions:
         # What `route` has returned, by topic; for senders that have subscribed, by both.
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
+        self._lanes: dict[Subscription[Any], Lanes] = {}
         self.consuming: set[asyncio.Task[None]] = set()  # those that give messages to actors
         self._detach = [broker.attach(self)]
         self.remote: RemoteActors | None = None  # if the broker reaches actors of other processes
@@ -156,10 +158,14 @@ class Subscriptions:
 
     def lost(self, topic: str, message: Any, reason: str) -> None:
         """Make a dead letter of a message that consumer groups will not receive."""
-        if type(message) is Encoded:
-            with suppress(Undecodable):
-                message = self.decode(self._topic(topic), message)
+        message = self.readable(self._topic(topic), message)
         self.system.dead_letter(message, topic, reason, dead_letters.SLOW)
+
+    def readable(self, topic: Topic[Any] | None, message: Any) -> Any:
+        """Return a message for a dead letter: decoded, if that is possible."""
+        with suppress(Undecodable):
+            return self.decode(topic, message) if type(message) is Encoded else message
+        return message
 
     def _topic(self, name: str) -> Topic[Any] | None:
         """Find a topic of this name that somebody has subscribed to."""
@@ -253,12 +259,17 @@ class Subscriptions:
         broker: Broker | None = None,
         *,
         temporary: bool = False,
+        shared: bool = False,
     ) -> Deliveries:
-        """Become a member of a consumer group at the broker."""
+        """Become a member of a consumer group; if *shared*, together with others of this system."""
         self.routes.clear()  # tells the simulator that it matters what was published before
-        return Deliveries(
-            self.system, subscription, wake, broker or self.broker, temporary=temporary
-        )
+        broker = broker or self.broker
+        if shared:
+            member = self._lanes.setdefault(subscription, Lanes(broker, subscription)).join(wake)
+        else:
+            member = broker.join(subscription, wake, temporary=temporary)
+        # Nobody could read or drop the dead letters of a broker that the system has made itself.
+        return Deliveries(self.system, subscription, wake, member, stores=broker is not self.own)
 
     def end(self) -> None:
         """End all loops over messages: the system shuts down."""
