@@ -1,0 +1,293 @@
+"""The topics of an app behave alike on all brokers: partitions, concurrency and encoding."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from dataclasses import make_dataclass
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from redis_servers import VirtualTime, new_prefix
+from worlds import ImpatientLoop
+
+from effactor.errors import AskTimeout, Unencodable
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.schedules import spaced
+from effactor.stream_agents import App, Record, StreamAgent, StreamT
+
+if TYPE_CHECKING:
+    from worlds import World
+
+    from effactor.topics import Broker
+
+Connect = Callable[..., "Broker"]
+Run = Callable[[Callable[[Connect], Any]], Any]
+
+
+@pytest.fixture(
+    params=[
+        "memory",
+        pytest.param("model", marks=pytest.mark.redis_model),
+        pytest.param("redis", marks=pytest.mark.slow),
+    ]
+)
+def run(request: pytest.FixtureRequest) -> Run:
+    """Run a scenario by a virtual clock. It gets a function that returns a process's broker."""
+    real: Any = request.getfixturevalue("redis_server") if request.param == "redis" else None
+
+    async def body(scenario: Callable[[Connect], Any]) -> Any:
+        server, prefix = RedisModel() if real is None else VirtualTime(real), new_prefix()
+        memory: list[MemoryBroker] = []
+
+        def connect(**options: Any) -> Broker:
+            if request.param != "memory":
+                return RedisBroker(server, prefix=prefix, **options)
+            memory.append(MemoryBroker(**options))
+            return memory[0]
+
+        return await scenario(connect)
+
+    def in_a_loop(scenario: Callable[[Connect], Any]) -> Any:
+        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+            return runner.run(body(scenario))
+
+    return in_a_loop
+
+
+class Worker:
+    """An app whose agent takes as many seconds as an event says, and fails for negative ones."""
+
+    def __init__(self, broker: Broker, concurrency: int = 1, partitions: int | None = None) -> None:
+        self.app = App("shop", broker=broker)
+        self.jobs = self.app.topic("jobs", value_type=int, partitions=partitions)
+        self.begun: list[int] = []
+        self.results: list[int] = []
+        self.busy: Counter[Any] = Counter()  # by key
+        self.most = 0
+        self.speed = 1
+        self.places: dict[Any, int] = {}  # the partition of each key
+        results = self.app.topic("results", value_type=int)
+        self.agent: StreamAgent[int, int] = self.app.agent(
+            self.jobs,
+            name="work",
+            concurrency=concurrency,
+            sink=[results],
+            tries=2,
+            pause=spaced(3),
+        )(self.work)
+        self.app.agent(results, name="collect")(self.collect)
+
+    async def work(self, stream: StreamT[int]) -> AsyncIterator[int]:
+        async for event in stream.events():
+            self.begun.append(event.value)
+            self.places[event.key] = event.partition
+            self.busy[event.key] += 1
+            self.most = max(self.most, self.busy.total())
+            await asyncio.sleep(abs(event.value) / self.speed)
+            self.busy[event.key] -= 1
+            if event.value < 0:
+                raise ValueError(event.value)
+            yield event.value
+
+    async def collect(self, stream: StreamT[int]) -> None:
+        async for value in stream:
+            self.results.append(value)
+
+
+def test_concurrency_needs_no_partitions_and_may_change_while_events_wait(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        for before, concurrency in ((4, 10), (10, 3), (3, 1)):
+            sender, worker = Worker(connect(), before), Worker(broker := connect(), concurrency)
+            for _ in range(20):
+                await sender.agent.cast(1)
+            await sender.app.stop()
+            async with worker.app:
+                await asyncio.sleep(2 + 20 / concurrency)
+                assert (worker.results, worker.most) == ([1] * 20, concurrency)
+                assert [group.behind for group in await broker.groups("jobs")] == [(0,)]
+
+    run(scenario)
+
+
+def test_events_of_one_key_stay_in_order_under_concurrency(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        worker = Worker(connect(), 4)
+        async with worker.app:
+            for seconds, key in ((9, "a"), (5, "b"), (1, "b"), (2, "a")):
+                await worker.agent.cast(seconds, key=key)
+            seen: list[Any] = []
+            for _ in range(3):
+                await asyncio.sleep(4)
+                seen.append(worker.begun[:])
+            assert seen == [[9, 5], [9, 5, 1], [9, 5, 1, 2]]
+
+    run(scenario)
+
+
+def test_an_event_that_fails_under_concurrency_costs_only_itself(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        worker = Worker(broker := connect(), 2)
+        async with worker.app:
+            for seconds in (2, -1, 3, 4, -5):
+                await worker.agent.cast(seconds)
+            await asyncio.sleep(40)
+            letters = [letter.message.data for letter in await broker.dead_letters()]
+        assert sorted(worker.begun) == [-5, -5, -1, -1, 2, 3, 4]
+        assert (worker.results, letters) == ([2, 3, 4], [b"-1", b"-5"])
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(("timeout", "again"), [(None, [3, 4]), (1, [9, 1, 2, 3, 4])])
+def test_a_worker_with_concurrency_that_stops_loses_and_doubles_no_output(
+    run: Run, timeout: float | None, again: list[int]
+) -> None:
+    async def scenario(connect: Connect) -> None:
+        first, second = Worker(connect(), 2), Worker(connect(), 2)
+        await first.app.start()
+        for seconds in (9, 1, 2, 3, 4):
+            await first.agent.cast(seconds)
+        await asyncio.sleep(2)
+        await first.app.stop(timeout=timeout)
+        async with second.app:
+            await asyncio.sleep(40)
+        assert (second.begun, first.results + second.results) == (again, [9, 1, 2, 3, 4])
+
+    run(scenario)
+
+
+def test_no_output_is_doubled_when_a_lease_ends_under_concurrency(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        first, second = Worker(connect(), 2), Worker(connect(), 2)
+        second.speed = 100
+        async with first.app:
+            for seconds in (200, 1, 2):
+                await first.agent.cast(seconds)
+            await asyncio.sleep(5)
+            async with second.app:
+                await asyncio.sleep(400)
+        assert first.begun == first.results + second.results == [200, 1, 2]
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("declared", [None, 8])
+def test_a_topic_that_exists_keeps_its_partitions(run: Run, declared: int | None) -> None:
+    async def scenario(connect: Connect) -> None:
+        old, new = Worker(connect(), 1, 3), Worker(broker := connect(), 2, declared)
+        async with old.app:
+            await old.agent.kvjoin((key, 0) for key in range(12))
+        async with new.app:
+            await new.agent.kvjoin((key, 0) for key in range(12))
+            assert [len(group.behind) for group in await broker.groups("jobs")] == [3]
+        assert new.places == old.places
+        assert {*new.places.values()} == {0, 1, 2}
+
+    run(scenario)
+
+
+def test_senders_and_sinks_lose_nothing_in_full_partitions(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        worker, got = Worker(connect(capacity=2)), list[int]()
+
+        @worker.app.agent(worker.app.topic("results", value_type=int), name="slow")
+        async def slow(stream: StreamT[int]) -> None:
+            async for value in stream:
+                await asyncio.sleep(20)
+                got.append(value)
+
+        async with worker.app:
+            for seconds in range(9):
+                await worker.agent.cast(seconds)
+            await asyncio.sleep(300)
+        assert got == list(range(9))
+
+    run(scenario)
+
+
+def test_an_ask_that_timed_out_before_it_was_stored_is_withdrawn(run: Run) -> None:
+    async def scenario(connect: Connect) -> None:
+        worker = Worker(connect(capacity=1))
+        async with worker.app:
+            await worker.agent.cast(5, key="a")
+            with pytest.raises(AskTimeout):
+                await worker.agent.ask(1, key="a", timeout=1)
+            await worker.agent.ask(2, key="a")
+        assert worker.begun == [5, 2]
+
+    run(scenario)
+
+
+def test_waiting_events_are_decoded_by_their_fields_after_a_renaming(run: Run) -> None:
+    def release(broker: Broker, name: str) -> tuple[StreamAgent[Any, Any], Any, list[Any]]:
+        line = make_dataclass(f"{name}Line", [("cents", int)])
+        order: Any = make_dataclass(name, [("line", line)])
+        app, got = App("shop", broker=broker), list[Any]()
+
+        @app.agent(app.topic("orders", value_type=order), name="save")
+        async def save(stream: StreamT[Any]) -> None:
+            async for each in stream:
+                got.append(each)
+
+        return save, order(line(5)), got
+
+    async def scenario(connect: Connect) -> None:
+        old, sent, _ = release(connect(), "Order")
+        new, expected, got = release(connect(), "Purchase")
+        await old.cast(sent)
+        await old.send(value=sent, reply_to="receipts")  # in an envelope
+        await old.topic.app.stop()
+        async with new.topic.app:
+            await asyncio.sleep(1)
+        assert got == [expected] * 2
+
+    run(scenario)
+
+
+class Order(Record):
+    lines: list[int]
+
+
+class RefusedError(Exception):
+    pass
+
+
+async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> None:
+    app = App("shop")
+    history = app.Table("history", default=list[Any])
+
+    @app.agent(name="tries")
+    async def tries(stream: StreamT[Any]) -> AsyncIterator[Any]:
+        async for what in stream:
+            if what == "table":
+                history["a"].append(Order([]))
+            if what == "error":
+                raise RefusedError("no")
+            yield Order([]) if what == "reply" else None
+
+    async with tries.test_context() as agent:
+        with pytest.raises(Unencodable, match=re.escape("app.topic(..., value_type=...)")):
+            await agent.put(Order([]))
+        with pytest.raises(Unencodable, match=re.escape("app.Table('history', type=")):
+            await agent.put("table")
+        with pytest.raises(Unencodable, match=re.escape("`-> AsyncIterator[...]`")):
+            await agent.put("reply")
+        with pytest.raises(RefusedError):
+            await agent.put("error")
+        with pytest.raises(RuntimeError, match="RefusedError: no"):
+            await tries.ask("error")
+
+
+async def test_an_agent_in_memory_gets_a_copy_of_an_event(world: World) -> None:
+    app, order = App("shop"), Order([1])
+
+    @app.agent(name="empties")
+    async def empties(stream: StreamT[Order]) -> AsyncIterator[int]:
+        async for each in stream:
+            yield each.lines.pop()
+
+    async with app:
+        assert (await empties.ask(order), order.lines) == (1, [1])
