@@ -154,7 +154,8 @@ class AppTopic(Generic[V]):
         Raises:
             TypeError: If the message has the wrong type, or the key is no string, integer, tuple or
                 model.
-            ValueError: If there is no such partition.
+            ValueError: If there is no such partition. In memory and on Redis, it must also be one
+                of those that `app.topic` declares.
         """
         key = self.key_of(value, key, partition)
         await send(self.app.connected().system, self.parts[0], value, key, partition)

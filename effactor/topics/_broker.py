@@ -414,11 +414,9 @@ def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
     return ValueError(f"{what}; use the same number everywhere")
 
 
-def check_partition(topic: Topic[Any], partition: int | None) -> None:
-    """Refuse a partition that a topic does not declare."""
-    if partition is not None and partition >= topic.partitions:
-        what = f"topic {topic.name!r} declares partitions 0 to {topic.partitions - 1}"
-        raise ValueError(f"{what}, got {partition}; declare more with partitions=...")
+def no_partition(topic: Topic[Any], partition: int, known: int) -> ValueError:
+    """Return the error for a partition that a topic does not have."""
+    return ValueError(f"topic {topic.name!r} has partitions 0 to {known - 1}, got {partition!r}")
 
 
 def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capacity: int) -> None:

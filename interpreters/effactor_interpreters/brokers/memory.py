@@ -21,9 +21,9 @@ from effactor.topics._broker import (
     Output,
     Resent,
     StoredLetter,
-    check_partition,
     check_removed,
     no_group,
+    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -100,7 +100,8 @@ class MemoryBroker(Broker):
         self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
     ) -> Any:
         """Encode a message if that is wanted."""
-        check_partition(topic, partition)
+        if partition is not None and partition >= topic.partitions:
+            raise no_partition(topic, partition, topic.partitions)
         encoded = topic.codec.encode(message) if self._encode or topic.external else message
         return topic, encoded, key, message is None, partition
 

@@ -18,9 +18,9 @@ from effactor.errors import MailboxFull
 from effactor.topics._broker import (
     Broker,
     Group,
-    check_partition,
     check_removed,
     no_group,
+    no_partition,
     report_dropped,
     wrong_partitions,
 )
@@ -297,7 +297,8 @@ class RedisBroker(Broker):
         if key is None:
             # Processes that send only one message do not all begin with the same partition.
             self._turns[name] = (self._turns[name] or int(self.session.process, 16)) + 1
-        check_partition(topic, partition)
+        if partition is not None and partition >= topic.partitions:
+            raise no_partition(topic, partition, topic.partitions)
         if partition is None:
             most = 2**32 if topic.external else topic.partitions  # the server divides by its own
             partition = self._turns[name] % most if key is None else topic.partition_of(key, most)
