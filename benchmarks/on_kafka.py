@@ -1,0 +1,87 @@
+"""Stream agents on Kafka, against faust-streaming and quixstreams: processor time of one worker.
+
+`make bench` gets the server and the other libraries. EFFACTOR_TEST_KAFKA=host:port names another
+server. Each sample is a new process and a new group, which reads a backlog from its beginning.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from importlib import import_module
+from pathlib import Path
+from runpy import run_path
+from statistics import median
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+from uuid import uuid4
+
+from benchmarks.measuring import Comparison, Effort, Row
+
+TOPIC = "kafka"
+
+HERE: Final = Path(__file__).parent
+EVENTS: Final = 1_200_000  # memory is read after 100,000 and after 1,000,000
+KEYS: Final = 1000
+WHAT: Final = {"read": "read into a model", "table": "add to a table, exactly once"}
+TARGETS: Final = {("read", "faust"): 10, ("read", "quixstreams"): 1, ("table", "faust"): 8}
+
+
+def filled(server: str, events: int) -> str:
+    """Return the name of a new topic with small JSON events."""
+    kafka: Any = import_module("confluent_kafka")
+    admin: Any = import_module("confluent_kafka.admin")
+    name, settings = uuid4().hex, {"bootstrap.servers": server}
+    client = admin.AdminClient(settings)
+    client.create_topics([admin.NewTopic(name, 4)])[name].result()
+    producer = kafka.Producer({**settings, "partitioner": "murmur2_random"})
+    for number in range(events):
+        key = f"customer {number % KEYS}"
+        producer.produce(name, json.dumps({"customer": key, "amount": 1}), key)
+        if not number % 50_000:
+            producer.flush()
+    producer.flush()
+    return name
+
+
+def sample(python: object, *arguments: object) -> Any:
+    command = [str(each) for each in (python, "-P", HERE / "kafka_workers.py", *arguments)]
+    with TemporaryDirectory() as folder:
+        return json.loads(subprocess.check_output(command, cwd=folder, timeout=900))
+
+
+async def rows(effort: Effort) -> list[Row]:
+    """Measure a third as often as elsewhere: a run must be long enough to include commits."""
+    node = run_path(str(HERE.parent / "tests" / "support" / "kafka_node.py"))
+    if not node["PEERS"].exists():
+        print("the rows on Kafka are left out; `make bench` sets them up", file=sys.stderr)
+        return []
+    many = effort.times(EVENTS)
+    sizes = {"effactor": many, "faust": many // 10, "quixstreams": many}
+    results: dict[tuple[str, str], list[Any]] = {(w, name): [] for w in WHAT for name in sizes}
+    with node["any_kafka"]() as server:
+        topics = {size: filled(server.address, size) for size in (many, many // 10)}
+        for _ in range(max(1, effort.repetitions // 3)):
+            for (work, name), found in results.items():
+                python, size = sys.executable if name == "effactor" else node["PEERS"], sizes[name]
+                found.append(sample(python, name, work, server.address, topics[size], size))
+
+    def against(work: str, other: str) -> Row:
+        runs = {name: results[work, name] for name in ("effactor", other)}
+        times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
+        ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
+        what, detail = f"{WHAT[work]}, against {other}", f"{ours} against {theirs} events a second"
+        lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
+        ratio = times.ratio(other, "effactor")
+        return Row(TOPIC, what, ratio, "x", detail, TARGETS.get((work, other)), lost=lost)
+
+    def growth(work: str) -> Row:
+        used = [it["memory"] for it in results[work, "effactor"]]
+        more = median(late - early for early, late in used) / 1e6
+        detail = f"{median(early for early, _ in used) / 1e6:.0f} MB after {many // 12:,} events"
+        what = f"memory after {many * 10 // 12:,} events: {WHAT[work]}"
+        return Row(TOPIC, what, more, "MB more", detail, 10, at_least=False)
+
+    others = "faust", "quixstreams"
+    return [*(against(work, other) for work in WHAT for other in others), *map(growth, WHAT)]
