@@ -16,7 +16,7 @@ from effactor.errors import ActorStopped, MessageDropped
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from redis_servers import RedisServer
+    from kafka_node import KafkaAddress
     from worlds import World
 
     from effactor import ActorSystem
@@ -53,13 +53,16 @@ def test_an_agent_adds_numbers_for_whoever_asks(
     assert capsys.readouterr().out == "8\n"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("server", ["redis_server", "kafka_server"])
 async def test_an_agent_adds_numbers_for_another_process(
-    redis_server: RedisServer,
+    server: str,
+    request: pytest.FixtureRequest,
     example: Callable[[str], Any],
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setenv("EFFACTOR_BROKER", redis_server.url)
+    monkeypatch.setenv("EFFACTOR_BROKER", request.getfixturevalue(server).url)
     async with example("agent").app:
         script = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "examples.send_to_agent"),
@@ -91,5 +94,27 @@ async def test_transfers_are_grouped_by_account(
     program = example("groupby")
     async with program.app:
         # Which comes once it is handled.
+        with pytest.raises(MessageDropped, match="the agent sent no reply"):
+            await program.stream.ask(program.BankTransfer("a", 1.5))
+
+
+async def test_the_other_programs_run_on_kafka(
+    kafka_server: KafkaAddress,
+    example: Callable[[str], Any],
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.setenv("EFFACTOR_BROKER", kafka_server.url)
+    program = example("noagents")
+    running = asyncio.create_task(program.start_streams())
+    async with asyncio.timeout(60):
+        while "Received: {'a': 1}\n" not in capsys.readouterr().out:  # its stream begins now
+            await asyncio.sleep(0.1)
+            await program.topic.send(value={"a": 1})
+    await program.app.stop()
+    await running
+
+    program = example("groupby")
+    async with program.app:
         with pytest.raises(MessageDropped, match="the agent sent no reply"):
             await program.stream.ask(program.BankTransfer("a", 1.5))
