@@ -55,7 +55,9 @@ meter = Meter()
 
 async def with_agent(app: Any, model: type) -> None:
     """Run an app of effactor or of Faust."""
-    totals: Any = app.Table("totals", default=int) if WORK == "table" else defaultdict[str, int](int)
+    totals: Any = (
+        app.Table("totals", default=int) if WORK == "table" else defaultdict[str, int](int)
+    )
     has_ended = asyncio.Event()
     meter.at_end = has_ended.set
 
