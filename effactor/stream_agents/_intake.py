@@ -45,8 +45,7 @@ from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._changes import Changes, last_entries
 from effactor.stream_agents._clocks import TICK, UNKNOWN, keep_time
 from effactor.stream_agents._handling import Handling, agents_event
-from effactor.topics._broker import Output, Resent
-from effactor.topics._codecs import Encoded, Envelope
+from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
@@ -55,7 +54,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterator, Mapping
 
     from effactor.stream_agents._topics import AppTopic
-    from effactor.topics._broker import Batch
+    from effactor.topics._broker import Batch, Output
     from effactor.topics._topic import Key
 
 
@@ -105,8 +104,6 @@ class Asks:
         topic = self._topic
         return topic.app.connected().replies.send(ask.reply_to, reply, topic.parts[0].codec)
 
-
-_WRAPPED: Final = frozenset({Encoded, Envelope, Resent})
 
 _QUICK: Final = 0.1
 """Seconds after which what has been handled is acknowledged, before the end of a batch."""
@@ -259,19 +256,16 @@ class Intake:
             return
         reading = self._reading
         assert reading is not None
-        messages, start, end = reading.batch.messages, reading.start, reading.end
-        tries = reading.batch.tries
+        start, end, tries = reading.start, reading.end, reading.batch.tries
         while self.taken < end and self._reading is reading and not self.is_over:
             if self._finishing:
                 return
-            message, self.source = messages[self.taken - start][0], ""
+            self.source = ""
             self.taken += 1
-            if type(message) in _WRAPPED:
-                opened = self._opened(reading)
-                if not opened:
-                    self.skip()
-                    continue
-                message = opened[0]
+            if not (opened := self._opened(reading)):
+                self.skip()
+                continue
+            (message,) = opened
             if tries and self.taken == start + 1 and self._is_given_up(reading, message):
                 continue
             if self._size:
@@ -318,10 +312,8 @@ class Intake:
             member.give_up(batch, number, message.value, name, reason)
             return ()
         try:
-            value = self.system.topics.decode(member.rules.topics, message.value)
-            self.topic.plain.key_of(value)
-            return (value,)
-        except (TypeError, Undecodable) as error:
+            return (self.system.topics.decode(member.rules.topics, message.value),)
+        except Undecodable as error:
             self.asks.drop(self.taken, str(error))
             member.give_up(batch, number, message.value, name, str(error), UNDECODABLE)
             return ()

@@ -252,8 +252,12 @@ class StreamT(Stream[V_co]):
             hint = "write group_by(..., name=...)"
             raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
         intake = self._open()
-        app, codec, partitions = self.topic.app, self.topic.codec, self.topic.parts[0].partitions
-        target = app.topic(f"{intake.group}.by-{called}", value_type=codec, partitions=partitions)
+        source, partitions = self.topic, self.topic.parts[0].partitions
+        kind = object if self._steps else source.plain.type  # a step may make other events
+        target = source.app.topic(
+            f"{intake.group}.by-{called}", value_type=kind, partitions=partitions
+        )
+        target.codec = source.codec
         return self._through("group_by", intake, target, function)
 
     def through(self, topic: AppTopic[V_co]) -> StreamT[V_co]:

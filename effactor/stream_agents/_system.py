@@ -7,6 +7,7 @@ from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
+from effactor._arguments import imported
 from effactor.stream_agents._attempts import own_cancellation
 from effactor.stream_agents._instances import Instance
 from effactor.stream_agents._replies import Replies
@@ -27,6 +28,7 @@ class AppSystem:
     """The actor system of an app, from its start, or first ask, to its end."""
 
     def __init__(self, app: App, broker: Broker | None) -> None:
+        imported("App", "msgspec", "msgspec", "topics")
         self.system: Final = system_of(ActorSystem(app.id, broker=broker, renames=app.renames))
         self.system.bind()
         self.has_begun: bool = False  # if not, it only asks others

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import sys
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from dataclasses import make_dataclass
@@ -221,7 +222,10 @@ def test_an_ask_that_timed_out_before_it_was_stored_is_withdrawn(run: Run) -> No
     run(scenario)
 
 
-def test_waiting_events_are_decoded_by_their_fields_after_a_renaming(run: Run) -> None:
+@pytest.mark.parametrize("groups", [False, True])
+def test_waiting_events_are_decoded_by_their_fields_after_a_renaming(
+    run: Run, *, groups: bool
+) -> None:
     def release(broker: Broker, name: str) -> tuple[StreamAgent[Any, Any], Any, list[Any]]:
         line = make_dataclass(f"{name}Line", [("cents", int)])
         order: Any = make_dataclass(name, [("line", line)])
@@ -229,7 +233,8 @@ def test_waiting_events_are_decoded_by_their_fields_after_a_renaming(run: Run) -
 
         @app.agent(app.topic("orders", value_type=order), name="save")
         async def save(stream: StreamT[Any]) -> None:
-            async for each in stream:
+            async for each in stream.group_by(lambda _: 1, name="one") if groups else stream:
+                await asyncio.sleep(100 if name == "Order" else 0)
                 got.append(each)
 
         return save, order(line(5)), got
@@ -239,9 +244,12 @@ def test_waiting_events_are_decoded_by_their_fields_after_a_renaming(run: Run) -
         new, expected, got = release(connect(), "Purchase")
         await old.cast(sent)
         await old.send(value=sent, reply_to="receipts")  # in an envelope
-        await old.topic.app.stop()
-        async with new.topic.app:
+        if groups:  # then they wait in the topic of `group_by`
+            await old.topic.app.start()
             await asyncio.sleep(1)
+        await old.topic.app.stop(timeout=1)
+        async with new.topic.app:
+            await asyncio.sleep(10)
         assert got == [expected] * 2
 
     run(scenario)
@@ -279,6 +287,12 @@ async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> N
             await agent.put("error")
         with pytest.raises(RuntimeError, match="RefusedError: no"):
             await tries.ask("error")
+
+
+def test_an_app_names_the_extra_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "msgspec", None)
+    with pytest.raises(ImportError, match=r"App.*effactor\[topics\]"):
+        asyncio.run(App("shop").start())
 
 
 async def test_an_agent_in_memory_gets_a_copy_of_an_event(world: World) -> None:
