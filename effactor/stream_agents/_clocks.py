@@ -24,13 +24,12 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Final
 
 from effactor._quoting import quoted
-from effactor.stream_agents._timed_stores import TimedStore, Windowed
+from effactor.stream_agents._handling import send
 from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from effactor.stream_agents._intake import Intake
+    from effactor.stream_agents._timed_stores import TimedStore
     from effactor.topics._broker import Group
 
 TICK: Final = "tick"
@@ -50,64 +49,52 @@ async def keep_time(intake: Intake, stores: list[TimedStore]) -> None:
         stages.insert(0, stages[0].previous)
     # Other programs may read the other topics, and would not know a tick.
     is_own = topic.name.startswith(f"{group}.by-") or group == f"{topic.app.id}-{topic.name}"
-    merges = len(stages) > 1 or len(topic.parts) > 1
-    timed = {each: each for each in stores if isinstance(each, Windowed) and each.windows.time}
-    stores = [each for each in stores if (merges if each in timed else is_own)]
+    merges = intake.sources == UNKNOWN
+    stores = [each for each in stores if (merges if each.has_event_time else is_own)]
     while stores and intake.next is None and not intake.is_over:
-        noted = {store: store.latest for store in stores}
-        clocks = {store: timed[store].clocks[group] for store in stores if store in timed}
-        for clock in clocks.values():
-            clock.earliest = None
         try:
-            if clocks and intake.sources == UNKNOWN:
-                counts = [sum(len(each.behind) for each in await _groups(s)) for s in stages[:-1]]
-                intake.sources = len(topic.parts) * prod(counts) or UNKNOWN
-            await asyncio.sleep(_IDLE)
-            if not _due(group, noted):
-                continue
-            for stage in stages:
-                await _catch_up(stage)
-            for store, clock in clocks.items():
-                noted[store] = min(noted[store], clock.earliest or noted[store])
-                clock.floor = max(clock.floor, noted[store])
-            for partition in _due(group, noted) if is_own else ():
+            if intake.sources == UNKNOWN:
+                counts = [sum(len(each.ends) for each in await _groups(s)) for s in stages[:-1]]
+                intake.sources = len(topic.parts) * prod(counts)
+            for partition in await _pass_time(stages, stores, ticks=is_own):
                 tick = Envelope(None, source=TICK)
-                waits = intake.system.topics.broker.publish(
-                    topic.parts[0], tick, None, None, partition
-                )
-                if waits is not None:
-                    await waits
+                await send(intake.system, topic.parts[0], tick, None, partition)
         except Exception as error:
             intake.system.log.warning("%s: windows stay open for now: %s", group, quoted(error))
             await asyncio.sleep(10 * _IDLE)
 
 
-def _due(group: str, clocks: dict[TimedStore, datetime]) -> list[int]:
-    """List the partitions in which a group has something to remove."""
-    return sorted(
-        {
-            partition
-            for store, clock in clocks.items()
-            for partition, its in store.groups.items()
-            if its == group and store.is_due(partition, clock)
-        }
-    )
+async def _pass_time(stages: list[Intake], stores: list[TimedStore], *, ticks: bool) -> list[int]:
+    """Do the three steps if that closes something; return the partitions that need a tick."""
+    group = stages[0].group
+    clocks = {store: store.clocks[group] for store in stores}
+    noted = {store: store.latest for store in stores}
+    for clock in clocks.values():
+        clock.earliest = None
+    await asyncio.sleep(_IDLE)
+    if any(s.due(group, noted[s]) for s in stores if ticks or clocks[s].floor < noted[s]):
+        for stage in stages:
+            await _catch_up(stage)
+        for store, clock in clocks.items():
+            clock.floor = max(clock.floor, min(noted[store], clock.earliest or noted[store]))
+    return sorted({each for s in stores if ticks for each in s.due(group, clocks[s].floor)})
 
 
 async def _groups(intake: Intake) -> list[Group]:
-    groups = intake.system.topics.broker.groups
-    return [
-        it for name in intake.topic.topics for it in await groups(name) if it.name == intake.group
-    ]
+    """Describe the group in each topic of an intake. Kafka knows it only once it has partitions."""
+    names, groups = intake.topic.topics, intake.system.topics.broker.groups
+    while True:
+        found = [it for name in names for it in await groups(name) if it.name == intake.group]
+        if len(found) == len(names):
+            return found
+        await asyncio.sleep(_IDLE)
 
 
 async def _catch_up(intake: Intake) -> None:
     """Wait until the group has acknowledged what is in the topics of an intake now."""
     first = now = await _groups(intake)
-    if len(now) < len(intake.topic.topics):
-        raise LookupError(f"the broker does not know how far the group is in {intake.topic!r}")
     while any(
-        behind > end - first_end
+        end - behind < first_end
         for before, group in zip(first, now, strict=True)
         for behind, end, first_end in zip(group.behind, group.ends, before.ends, strict=True)
     ):

@@ -162,7 +162,7 @@ class Intake:
         self._ends = group is None
         self._has_tables = bool(topic.app.tables)
         self.event: Handling | None = None  # the one that was taken last
-        self.sources: int = 1 if len(topic.parts) == 1 else UNKNOWN  # of each partition
+        self.sources: int = UNKNOWN if group and topic.topics[1:] else 1  # of each partition
         self.source: str = ""  # the partitions through which the last event has come, before these
         self._finishing = 0  # how many events are handled once the first of them is finished
         self._events: deque[Handling] = deque()  # those that are not handled
@@ -191,7 +191,7 @@ class Intake:
             self.system.topics.join(each, self._wake, temporary=self._ends, shared=shared)
             for each in subscriptions
         ]
-        if concurrency == 1 and (stores := topic.app.tables.timed):
+        if group and concurrency == 1 and (stores := topic.app.tables.timed):
             topic.app.connected().run(f"clock of {self.group}", partial(keep_time, self, stores))
 
     # ------------------------------------------------------------ taking events
@@ -301,7 +301,8 @@ class Intake:
         message, name = found[0], batch.id_of(number)
         self.source = message.source
         if message.source == TICK:
-            if self._has_tables and self.handled == self.taken - 1:  # else another tick follows
+            # If it is left out, another one follows.
+            if self._has_tables and self.next is None and self.handled == self.taken - 1:
                 self._begin(None, member, batch, number)
                 cast("Changes", self.event).tick(self.topic.app.tables.timed)
             return ()

@@ -280,7 +280,7 @@ class StreamT(Stream[V_co]):
         if following is None:
             following = Intake(topic, intake.shared, kept=intake.is_kept, rules=intake.rules)
             intake.next, following.previous, intake.is_kept = following, intake, True
-            following.sources = UNKNOWN
+            following.sources = UNKNOWN if intake.shared else 1  # else no broker lists the group
             sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
             attempts = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
             self.topic.app.connected().run(name, attempts.run)
@@ -295,7 +295,7 @@ async def _send_on(
 ) -> None:
     """Send events to another topic, with those who asked as their senders."""
     # Not for `through`: other programs may read its topic.
-    names_source = key is not None and topic.app.tables.has_event_time
+    names_source = key is not None and any(it.has_event_time for it in topic.app.tables.timed)
     async for value in stream:
         (batch, _, own), event = intake.last(), intake.taken
         own = own if key is None else topic.key_of(value, key(value))

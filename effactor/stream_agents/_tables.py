@@ -1,7 +1,7 @@
 """Tables of stream applications: values by key that are kept when a process ends.
 
-The changes of an event become visible to others when the event has been handled. If the event is
-delivered again, it changes nothing.
+The changes of an event become visible to others when the event has been handled. They are stored
+together with its acknowledgement, so it counts once.
 """
 
 from __future__ import annotations
@@ -223,7 +223,6 @@ class Tables:
         self._app = app
         self._stores: dict[str, Store] = {}  # by the name of the changelog
         self.timed: list[TimedStore] = []
-        self.has_event_time: bool = False  # then forwarded events must name their sources
         self._detach: list[Callable[[], None]] = []  # while it listens
 
     @overload
@@ -308,7 +307,6 @@ class Tables:
         store: Store
         if windows is not None:
             store = Windowed(*common, windows, on_window_close)
-            self.has_event_time |= windows.time is not None
         elif expires is not None:
             number(where, "expires", expires, above=True, most=LONGEST)
             store = Expiring(*common, timedelta(seconds=expires))

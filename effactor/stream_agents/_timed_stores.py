@@ -41,9 +41,15 @@ class WrongTime(ValueError):
 class TimedStore(Store, ABC):
     """A store whose entries end."""
 
+    @property
+    def has_event_time(self) -> bool:
+        """Whether they end by the times of events, and not by the world's."""
+        return False
+
     @override
     def reset(self) -> None:
         super().reset()
+        self.clocks: defaultdict[str, Clock] = defaultdict(Clock)  # by consumer group
         self.groups: dict[int, str] = {}  # who has changed each partition last
         self.latest: datetime = _NEVER  # of all events that have changed it
 
@@ -64,6 +70,10 @@ class TimedStore(Store, ABC):
     def time_of(self, changes: Changes) -> datetime:
         """Return the time of an event."""
         return changes.time
+
+    def due(self, group: str, clock: datetime) -> list[int]:
+        """List the partitions in which a group has something to remove at an event time."""
+        return [at for at, its in self.groups.items() if its == group and self.is_due(at, clock)]
 
     @abstractmethod
     def removals(self, changes: Changes) -> dict[Key, Any]:
@@ -99,6 +109,10 @@ class Expiring(TimedStore):
         if entry is not None:
             entry.time = entry.time or self.started().world.now()  # it is older than the option
             self._alive[key] = entry
+            if (
+                self.started().world.now() - entry.time >= self.expires
+            ):  # the broker may have refused its removal
+                self._alive.move_to_end(key, last=False)
         super().put(key, entry)
 
     @override
@@ -168,11 +182,15 @@ class Windowed(TimedStore):
     @override
     def reset(self) -> None:
         super().reset()
-        self.clocks: defaultdict[str, Clock] = defaultdict(Clock)  # by consumer group
         # The keys of the changelog, by the key of the table and by partition.
         self._by_key: dict[Key, dict[datetime, Key]] = {}
         self._by_start: defaultdict[int, dict[datetime, dict[Key, Key]]] = defaultdict(dict)
         self._shown = _NEVER  # the oldest start in `_by_key`, for windows of the world's time
+
+    @property
+    @override
+    def has_event_time(self) -> bool:
+        return self.windows.time is not None
 
     @staticmethod
     def slot(text: Key, start: datetime) -> str:

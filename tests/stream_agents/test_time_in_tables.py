@@ -1,0 +1,398 @@
+"""Windows close and keys expire at the right time, and once."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from kafka_servers import new_name
+from worlds import Simulated, in_one_of_each
+
+from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
+from effactor.topics import Subscription, topic
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable
+
+    from kafka_node import KafkaAddress
+    from worlds import World
+
+    from effactor.topics import Broker
+
+
+class View(Record):
+    page: str
+    at: float
+
+
+def simulated(body: Callable[[], Awaitable[Any]]) -> Any:
+    return Simulated(0).run(lambda _: body())
+
+
+class Site:
+    """A worker that counts the views of each page and minute, and sends the totals to a topic."""
+
+    def __init__(
+        self, broker: Broker, closed: list[Any], way: str = "group_by", name: str = "site"
+    ) -> None:
+        self.app = app = App(name, broker=broker)
+        names = [f"{name}-views", f"{name}-more"][: 2 if "topics" in way else 1]
+        self.topics = [app.topic(each, value_type=View, partitions=3) for each in names]
+        between = app.topic(f"{name}-between", value_type=View, partitions=2)
+        totals = app.topic(f"{name}-totals", value_type=list)
+
+        async def report(page: str, start: datetime, count: int) -> None:
+            await totals.send(value=[page, int(start.timestamp()), count])
+
+        minutes = tumbling(60, time=View.at)
+        self.views = app.Table("views", default=int, windows=minutes, on_window_close=report)
+
+        @app.agent(app.topic(*names, value_type=View, partitions=3), name="count")
+        async def count(stream: StreamT[View]) -> None:
+            if way == "twice":
+                stream = stream.group_by(lambda view: int(view.at) % 5, name="time")
+            if way == "through":
+                stream = stream.through(between)
+            async for view in stream if way == "topics" else stream.group_by(View.page):
+                self.views[view.page] += 1
+
+        @app.agent(totals, name="hear")
+        async def hear(stream: StreamT[Any]) -> None:
+            async for total in stream:
+                closed.append(tuple(total))  # noqa: PERF401 - one by one
+
+
+def totals_of(views: list[View]) -> list[tuple[str, int, int]]:
+    """Count the views of all minutes but the last."""
+    last = max(view.at for view in views) // 60
+    counts = Counter((view.page, int(view.at // 60)) for view in views if view.at // 60 < last)
+    return sorted((page, 60 * minute, count) for (page, minute), count in counts.items())
+
+
+# Some views come from one source, while no worker runs, or one, or two.
+steps = st.tuples(
+    st.integers(0, 5),
+    st.sampled_from(["a", "b", "abcde"]),
+    st.sampled_from([1, 3, 120]),
+    st.integers(0, 2),
+    st.sampled_from([0, 0, 0.5, 5]),
+)
+
+
+@pytest.mark.parametrize("way", ["group_by", "twice", "through", "topics and group_by"])
+@settings(max_examples=8)
+@given(st.lists(steps, min_size=3, max_size=6), st.booleans())
+def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_once(
+    way: str, steps: list[Any], is_redis: bool
+) -> None:
+    views: list[View] = []
+    closed: list[Any] = []
+
+    async def body() -> Any:
+        memory, model = MemoryBroker(), RedisModel()
+
+        def site() -> Site:
+            return Site(RedisBroker(model) if is_redis else memory, closed, way)
+
+        sender, workers = site(), [site()]
+        await workers[0].app.start()
+        for source, pages, number, running, pause in [*steps, (0, "a", 1, 1, 30)]:
+            while len(workers) > running:
+                await workers.pop(0).app.stop()
+            while len(workers) < running:
+                workers.append(site())
+                await workers[-1].app.start()
+            for _ in range(number):
+                views.append(View(pages[len(views) % len(pages)], 7 * len(views)))
+                to = sender.topics[source % len(sender.topics)]
+                await to.send(value=views[-1], partition=source % 3)
+            await asyncio.sleep(pause)
+        letters = await workers[0].app.connected().system.topics.broker.dead_letters()
+        for each in (*workers, sender):
+            await each.app.stop()
+        return letters
+
+    assert simulated(body) == []
+    assert sorted(closed) == totals_of(views)
+
+
+def test_a_source_whose_worker_hangs_is_not_idle() -> None:
+    async def body() -> Any:
+        broker, closed = MemoryBroker(), list[Any]()
+        site = Site(broker, closed)
+        async with site.app:
+            await asyncio.sleep(1)
+        await site.topics[0].send(value=View("a", 0), partition=0)
+        hangs = broker.join(Subscription(site.topics[0].parts[0], "site-count", lease=600), list)
+        assert hangs.take()
+        async with site.app:
+            for second in (1, 100, 200):
+                await site.topics[0].send(value=View("a", second), partition=2)
+            await asyncio.sleep(300)
+            before = closed.copy()
+            hangs.leave()
+            await asyncio.sleep(5)
+        return before, closed
+
+    assert simulated(body) == ([], [("a", 0, 2), ("a", 60, 1)])
+
+
+def test_the_clock_is_the_least_of_the_sources_that_send_and_waits_for_no_other() -> None:
+    async def body() -> Any:
+        broker, closed = MemoryBroker(), list[Any]()
+        site, seen = Site(broker, closed), list[int]()
+        async with site.app:
+            for source, second in ((0, 0), (0, 500), (1, 130), (2, 10), (2, 70)):
+                await site.topics[0].send(value=View("a", second), partition=source)
+                await asyncio.sleep(0.01)
+                seen.append(len(closed))
+            for _ in range(50):  # the others are idle, and this one is behind them
+                await site.topics[0].send(value=View("a", 71), partition=2)
+                await asyncio.sleep(0.2)
+            seen.append(len(closed))
+            await asyncio.sleep(3)
+        async with site.app:
+            await site.topics[0].send(value=View("a", 72), partition=2)
+            await asyncio.sleep(1)
+        return seen, closed, [each.reason for each in await broker.dead_letters()]
+
+    seen, closed, letters = simulated(body)
+    assert seen == [0, 0, 0, 0, 1, 1]
+    assert closed == [("a", 0, 2), ("a", 60, 51), ("a", 120, 1)]
+    assert letters == ["it is late: its windows have closed"]
+
+
+def test_windows_close_while_sources_are_never_empty_and_send_to_other_partitions() -> None:
+    async def body() -> Any:
+        app, closed = App("site"), list[Any]()
+        seconds = tumbling(1, time=View.at)
+        views = app.Table(
+            "views", default=int, windows=seconds, on_window_close=lambda *it: closed.append(it)
+        )
+
+        @app.agent(app.topic("a", "b", value_type=View, partitions=2))
+        async def count(stream: StreamT[View]) -> None:
+            async for view in stream:
+                views[view.page] += 1
+                await count.cast(View(view.page, view.at + 0.25), partition=0)
+                await asyncio.sleep(0.25)
+
+        async with app:
+            await count.cast(View("a", 0), partition=0)
+            await asyncio.sleep(10)
+            return [count for _, _, count in closed[:5]]
+
+    assert simulated(body) == [4] * 5
+
+
+def test_a_backlog_is_not_late_on_kafka(kafka_server: KafkaAddress) -> None:
+    views = [View(f"page {second % 7}", second) for second in range(800)]
+    closed: list[Any] = []
+
+    async def main() -> None:
+        site = Site(KafkaBroker(kafka_server.address), closed, name=new_name())
+        for first in range(0, 800, 100):  # the last partition stays empty
+            to, part = site.topics[0], first // 100 % 2
+            await asyncio.gather(*(to.send(value=v, partition=part) for v in views[first:][:100]))
+        async with site.app, asyncio.timeout(100):
+            while len(closed) < len(totals_of(views)):  # noqa: ASYNC110 - a server is at work
+                await asyncio.sleep(0.05)
+
+    asyncio.run(main())
+    assert sorted(closed) == totals_of(views)
+
+
+@pytest.mark.parametrize("time", [4e9, 1.7e12], ids=["future", "milliseconds"])
+def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> None:
+    async def body() -> Any:
+        broker = MemoryBroker()
+        app, tries = App("site", broker=broker), list[float]()
+        views = app.Table("views", default=int, windows=tumbling(60, time=float))
+        total = app.Table("total", default=int)
+
+        @app.agent(name="count")
+        async def count(stream: StreamT[float]) -> None:
+            async for second in stream:
+                tries.append(second)
+                total["all"] += 1
+                views["home"] += 1
+
+        async with app:
+            for second in (0.0, time, 1.0):
+                await count.cast(second)
+            await asyncio.sleep(1)
+            (letter,) = await broker.dead_letters()
+            assert "the event's time" in letter.reason or "in seconds since" in letter.reason
+            return tries, total["all"], list(views.windows("home").values())
+
+    assert simulated(body) == ([0, time, 1], 2, [2])
+
+
+async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) -> None:
+    app = App("site")
+    views = app.Table("views", default=int, windows=tumbling(60, time=float, ahead=86400))
+
+    @app.agent(name="count")
+    async def count(stream: StreamT[float]) -> AsyncIterator[None]:
+        async for _ in stream:
+            views["home"] += 1
+            yield
+
+    async with app:
+        now = app.connected().system.world.now().timestamp()
+        await count.ask(now + 80_000)
+        with pytest.raises(ValueError, match=r"more than 1 day.*increase ahead="):
+            await count.ask(now + 90_000)
+
+
+@in_one_of_each
+@pytest.mark.parametrize("loop", ["plain", "lists", "returns"])
+def test_closed_windows_are_part_of_the_event_that_closes_them(world: World, loop: str) -> None:
+    """The second call fails once. Then the first one does not count, and the event comes again."""
+
+    async def body(_: object) -> Any:
+        app, calls, heard = App("site"), list[str](), list[str]()
+        closed, sums = app.topic("closed", value_type=str), app.Table("sums", default=int)
+
+        async def report(page: str, start: datetime, pages: list[str]) -> None:
+            calls.append(page)
+            await asyncio.sleep(0.01)
+            sums[page] += len(pages)
+            pages.clear()
+            await closed.send(value=f"{page} {start:%S}")
+            if calls == ["a", "b"]:
+                raise ConnectionError
+
+        windows = hopping(20, 10, time=View.at)
+        views = app.Table("views", default=list[str], windows=windows, on_window_close=report)
+
+        @app.agent(name="count")
+        async def count(stream: StreamT[View]) -> None:
+            async for (view,) in stream.batch(1) if loop == "lists" else stream.map(lambda v: [v]):
+                sums["events"] += 1
+                for pages in views[view.page].values():
+                    pages.append(view.page)
+                if loop == "returns" and view.page == "c":
+                    return
+
+        @app.agent(closed)
+        async def hear(stream: StreamT[str]) -> None:
+            async for text in stream:
+                heard.append(text)
+
+        async with app:
+            for view in (View("a", 10), View("a", 11), View("b", 12), View("c", 35)):
+                await count.cast(view)
+            await asyncio.sleep(5)
+            return heard, dict(sums), list(views)
+
+    assert world.run(body) == (
+        ["a 00", "b 00", "a 10", "b 10"],
+        {"events": 4, "a": 4, "b": 2},
+        ["c"],
+    )
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_windows_of_the_time_of_day_close_without_an_event_in_the_agents_own_topic(
+    is_own: bool,
+) -> None:
+    """Also after a restart. Others may read another topic, so there it takes the next event."""
+
+    async def body() -> Any:
+        app, closed = App("site", broker=MemoryBroker()), list[Any]()
+        views = app.Table(
+            "views",
+            default=int,
+            windows=tumbling(60),
+            on_window_close=lambda *it: closed.append(it),
+        )
+
+        @app.agent(app.topic("count" if is_own else "views"), name="count")
+        async def count(stream: StreamT[str]) -> None:
+            async for page in stream:
+                views[page] += 1
+
+        async with app:
+            await count.cast("a")
+            await asyncio.sleep(58)
+            assert (closed, len(views)) == ([], 1)
+        async with app:
+            await asyncio.sleep(5)
+            assert (len(closed), len(views)) == (is_own, 0)
+            await count.cast("b")
+            await asyncio.sleep(5)
+        return closed
+
+    assert simulated(body) == [("a", datetime(2000, 1, 1, tzinfo=UTC), 1)]
+
+
+def test_a_list_of_events_has_no_windows_so_its_events_come_singly() -> None:
+    async def body() -> Any:
+        app = App("site")
+        views = app.Table("views", default=int, windows=tumbling(60, time=int, late=60))
+
+        @app.agent(name="count")
+        async def count(stream: StreamT[int]) -> None:
+            async for seconds in stream.batch(3):
+                views["home"] += len(seconds)
+
+        async with app:
+            for second in (0, 1, 60):
+                await count.cast(second)
+            await asyncio.sleep(1)
+            return list(views.windows("home").values())
+
+    assert simulated(body) == [2, 1]
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_a_key_that_is_not_changed_expires(is_own: bool) -> None:
+    async def body() -> Any:
+        broker = MemoryBroker()
+        app, changelog = App("site", broker=broker), topic("site-visits-changelog", object)
+        visits = app.Table("visits", default=int, expires=10)
+
+        @app.agent(app.topic("count" if is_own else "views"), name="count")
+        async def count(stream: StreamT[str]) -> AsyncIterator[int]:
+            async for user in stream:
+                visits[user] += 1
+                yield visits[user]
+
+        async with app:
+            await count.join(["a", "b", "c"])
+            await asyncio.sleep(6)
+            assert await count.ask("a") == 2
+        async with app:
+            await asyncio.sleep(3.9)
+            assert len(visits) == 3
+            await asyncio.sleep(0.2)
+            assert (dict(visits), len(visits), "b" in visits, visits["b"]) == (
+                {"a": 2},
+                1,
+                False,
+                0,
+            )
+            await asyncio.sleep(2)
+            assert sorted(await broker.latest(changelog)) == (["a"] if is_own else ["a", "b", "c"])
+            assert await count.ask("b") == 1
+            await asyncio.sleep(0.1)
+            return sorted(await broker.latest(changelog))
+
+    assert simulated(body) == ["a", "b"]
+
+
+def test_options_that_do_not_go_together_are_refused() -> None:
+    define: Any = App("site").Table
+    with pytest.raises(ValueError, match="'x': on_window_close needs windows"):
+        define("x", on_window_close=print)
+    with pytest.raises(ValueError, match=r"'x': expires is for tables without windows.*late="):
+        define("x", default=int, windows=tumbling(60), expires=90)
+    with pytest.raises(ValueError, match="'x': expires must be"):
+        define("x", expires=0)
