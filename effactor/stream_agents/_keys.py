@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import cache
-from inspect import isclass
 from typing import TYPE_CHECKING, Any, get_origin
 
 from effactor._arguments import imported
@@ -16,8 +15,10 @@ if TYPE_CHECKING:
 
 def is_key_type(kind: Any) -> bool:
     """Tell whether the values of a type can be keys."""
-    cls = get_origin(kind) or kind
-    return isclass(cls) and (issubclass(cls, str | int | tuple) or names_of(cls) is not None)
+    cls: Any = get_origin(kind) or kind
+    return isinstance(cls, type) and (
+        issubclass(cls, str | int | tuple) or names_of(get_origin(kind) or kind) is not None
+    )
 
 
 def key_text(where: str, key: Any) -> Key:

@@ -253,7 +253,7 @@ class Store:
         """Count the keys that have a value."""
         visible, draft = self.visible(), Draft() if changes is None else changes.drafts[self]
         added = (k for k in draft.lent if k not in visible or k in draft.values)
-        return max(0, len(visible) + draft.growth + sum(ne(*draft.lent[key]) for key in added))
+        return max(0, len(visible) + draft.growth + sum(1 for key in added if ne(*draft.lent[key])))
 
     def change(self, changes: Changes, key: Key, value: Any) -> None:
         """Let an event change the value of a key, or remove it with `NONE`."""

@@ -109,10 +109,8 @@ class Expiring(TimedStore):
         if entry is not None:
             entry.time = entry.time or self.started().world.now()  # it is older than the option
             self._alive[key] = entry
-            if (
-                self.started().world.now() - entry.time >= self.expires
-            ):  # the broker may have refused its removal
-                self._alive.move_to_end(key, last=False)
+            if entry.time <= self.started().world.now() - self.expires:
+                self._alive.move_to_end(key, last=False)  # the broker may have refused its removal
         super().put(key, entry)
 
     @override
@@ -193,14 +191,15 @@ class Windowed(TimedStore):
         return self.windows.time is not None
 
     @staticmethod
-    def slot(text: Key, start: datetime) -> str:
+    def slot(text: Key, start: datetime) -> Key:
         """Return the changelog's key for a window."""
         mark = "#" if isinstance(text, int) else "/"
         return f"{start.isoformat(timespec='microseconds')}{mark}{text}"
 
     @override
     def put(self, key: Key, entry: Any) -> None:
-        old, slot = self.entries.get(key), str(key)
+        old: Any = self.entries.get(key)
+        slot = str(key)
         super().put(key, entry)
         if (old is None) is (entry is None) or slot.startswith("open"):
             return

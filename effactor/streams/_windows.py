@@ -64,8 +64,8 @@ def moment(where: str, value: Any) -> datetime:
 class Windows:
     """Windows of event time, from `tumbling` or `hopping`. A window is identified by its start.
 
-    A window includes its start, but not its end. It closes at the first event whose time is at
-    least *late* after its end. An event whose windows are all closed is a dead letter.
+    A window includes its start, but not its end. It closes when the event time is at least
+    *late* after its end. An event whose windows are all closed is a dead letter.
 
     Attributes:
         size: Length of a window.

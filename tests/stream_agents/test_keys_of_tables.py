@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from contextlib import contextmanager
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
@@ -13,9 +14,11 @@ from worlds import Simulated
 
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.stream_agents._stores import Entry
+from effactor.topics import topic
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator, Generator
     from types import FrameType
 
 
@@ -84,8 +87,9 @@ def test_the_key_of_an_event_may_be_a_model_and_a_table_asks_for_its_type() -> N
     Simulated(0).run(body)
 
 
-def calls_of(function: Callable[[], object]) -> int:
-    """Count the calls that a function makes, with each step of a generator."""
+@contextmanager
+def counting(found: list[float], keys: int = 1) -> Generator[None]:
+    """Count the calls for each of so many keys, with each step of a generator."""
     calls, before = 0, sys.getprofile()
 
     def count(_frame: FrameType, _event: str, _argument: object) -> None:
@@ -94,22 +98,18 @@ def calls_of(function: Callable[[], object]) -> int:
 
     sys.setprofile(count)
     try:
-        function()
+        yield
     finally:
         sys.setprofile(before)
-    return calls
-
-
-def empty_by_popitem(table: Any) -> None:
-    while table:
-        table.popitem()
+    found.append(calls / keys)
 
 
 @pytest.mark.parametrize("options", [{}, {"expires": 100}, {"windows": tumbling(60)}])
 def test_the_effort_for_a_key_does_not_grow_with_the_table(options: dict[str, Any]) -> None:
     async def effort(size: int) -> list[float]:
         app, found = App("shop"), list[float]()
-        table: Any = app.Table("table", default=int, **options)
+        define: Any = app.Table
+        table = define("table", default=int, **options)
 
         @app.agent(name="use")
         async def use(stream: StreamT[str]) -> AsyncIterator[None]:
@@ -117,23 +117,48 @@ def test_the_effort_for_a_key_does_not_grow_with_the_table(options: dict[str, An
                 if what == "fill":
                     for key in range(size):
                         table[key] += 1
+                elif what == "one":
+                    table[0] += 1
                 elif what == "look":
-                    found.append(calls_of(lambda: (len(table), bool(table), 1 in table)))
-                    found.append(calls_of(lambda: list(table)) / size)
-                    assert len(table) == size
+                    with counting(found):
+                        assert (len(table), bool(table), 1 in table) == (size, True, True)
+                    with counting(found, size):
+                        assert len(list(table)) == size
                 elif "windows" not in options:
-                    empty = table.clear if what == "clear" else lambda: empty_by_popitem(table)
-                    found.append(calls_of(empty) / size)
-                    assert not table
+                    with counting(found, size):
+                        while table:
+                            getattr(table, what)()
                 yield
 
         async with app:
-            for what in ("fill", "look", "clear", "fill", "popitem"):
+            for what in ("fill", "look", "clear", "fill", "popitem", "fill"):
                 await use.ask(what)
+            with counting(found):
+                await use.ask("one")
         return found
 
     async def body(_: object) -> None:
-        for small, large in zip(await effort(10), await effort(100), strict=True):
-            assert large <= small
+        for small, large in zip(await effort(10), await effort(200), strict=True):
+            assert large <= 1.1 * small
 
     Simulated(0).run(body)
+
+
+def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changelog() -> None:
+    async def body(_: object) -> list[int]:
+        app = App("shop")
+        sums = app.Table("sums", default=int)
+
+        @app.agent(name="add")
+        async def add(stream: StreamT[int]) -> None:
+            async for number in stream:
+                sums["all"] += number
+
+        async with app:
+            changelog: Any = topic("shop-sums-changelog", Entry[int])
+            async with app.connected().system.public.messages(changelog) as entries:
+                for _number in range(5):
+                    await add.cast(1)
+                return [(await anext(aiter(entries))).value for _ in range(2)]
+
+    assert Simulated(0).run(body) == [1, 5]

@@ -35,6 +35,10 @@ def simulated(body: Callable[[], Awaitable[Any]]) -> Any:
     return Simulated(0).run(lambda _: body())
 
 
+def into(closed: list[Any]) -> Callable[[Any, datetime, int], None]:
+    return lambda key, start, value: closed.append((key, start, value))
+
+
 class Site:
     """A worker that counts the views of each page and minute, and sends the totals to a topic."""
 
@@ -45,7 +49,7 @@ class Site:
         names = [f"{name}-views", f"{name}-more"][: 2 if "topics" in way else 1]
         self.topics = [app.topic(each, value_type=View, partitions=3) for each in names]
         between = app.topic(f"{name}-between", value_type=View, partitions=2)
-        totals = app.topic(f"{name}-totals", value_type=list)
+        totals = app.topic(f"{name}-totals")
 
         async def report(page: str, start: datetime, count: int) -> None:
             await totals.send(value=[page, int(start.timestamp()), count])
@@ -129,7 +133,7 @@ def test_a_source_whose_worker_hangs_is_not_idle() -> None:
         async with site.app:
             await asyncio.sleep(1)
         await site.topics[0].send(value=View("a", 0), partition=0)
-        hangs = broker.join(Subscription(site.topics[0].parts[0], "site-count", lease=600), list)
+        hangs = broker.join(Subscription(site.topics[0].parts[0], "site-count", lease=600), print)
         assert hangs.take()
         async with site.app:
             for second in (1, 100, 200):
@@ -172,9 +176,7 @@ def test_windows_close_while_sources_are_never_empty_and_send_to_other_partition
     async def body() -> Any:
         app, closed = App("site"), list[Any]()
         seconds = tumbling(1, time=View.at)
-        views = app.Table(
-            "views", default=int, windows=seconds, on_window_close=lambda *it: closed.append(it)
-        )
+        views = app.Table("views", default=int, windows=seconds, on_window_close=into(closed))
 
         @app.agent(app.topic("a", "b", value_type=View, partitions=2))
         async def count(stream: StreamT[View]) -> None:
@@ -311,7 +313,7 @@ def test_windows_of_the_time_of_day_close_without_an_event_in_the_agents_own_top
             "views",
             default=int,
             windows=tumbling(60),
-            on_window_close=lambda *it: closed.append(it),
+            on_window_close=into(closed),
         )
 
         @app.agent(app.topic("count" if is_own else "views"), name="count")
