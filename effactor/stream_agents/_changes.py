@@ -107,6 +107,6 @@ def last_entries(outputs: list[Output]) -> list[Output]:
     """Leave out the entries of changelogs that later ones of the same acknowledgement replace."""
     kept: dict[object, Output] = {}
     for number, output in enumerate(outputs):
-        write = output.done
+        write: Any = output.done
         kept[(write.store, write.key) if type(write) is Write else number] = output
     return list(kept.values())

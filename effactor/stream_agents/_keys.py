@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import cache
+from inspect import isclass
 from typing import TYPE_CHECKING, Any, get_origin
 
 from effactor._arguments import imported
@@ -16,9 +17,8 @@ if TYPE_CHECKING:
 def is_key_type(kind: Any) -> bool:
     """Tell whether the values of a type can be keys."""
     cls: Any = get_origin(kind) or kind
-    return isinstance(cls, type) and (
-        issubclass(cls, str | int | tuple) or names_of(get_origin(kind) or kind) is not None
-    )
+    has_fields = isclass(kind) and names_of(cls) is not None
+    return has_fields or (isclass(cls) and issubclass(cls, str | int | tuple))
 
 
 def key_text(where: str, key: Any) -> Key:
@@ -35,6 +35,10 @@ def _plain(model: Any) -> Any:
     return model.model_dump(mode="json", by_alias=True)  # pydantic's, which msgspec does not know
 
 
+def _model(cls: Any, plain: Any) -> Any:
+    return cls.model_validate(plain)
+
+
 def key_from(text: str, key_type: Any) -> Any:
     """Return the tuple or model that has a text, or raise `ValueError`. Plain arrays are tuples."""
     key = _reader(key_type or Any).decode(text)
@@ -43,7 +47,7 @@ def key_from(text: str, key_type: Any) -> Any:
 
 @cache
 def _reader(key_type: Any) -> Any:
-    return _json().Decoder(key_type, dec_hook=lambda model, plain: model.model_validate(plain))
+    return _json().Decoder(key_type, dec_hook=_model)
 
 
 def _json() -> Any:

@@ -8,12 +8,13 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka_servers import new_name
-from worlds import Simulated, in_one_of_each
+from worlds import in_one_of_each
 
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription, topic
 
@@ -32,7 +33,10 @@ class View(Record):
 
 
 def simulated(body: Callable[[], Awaitable[Any]]) -> Any:
-    return Simulated(0).run(lambda _: body())
+    run = simulate(body, max_steps=200_000)
+    if run.error is not None:
+        raise run.error
+    return run.value
 
 
 def into(closed: list[Any]) -> Callable[[Any, datetime, int], None]:
@@ -83,14 +87,14 @@ def totals_of(views: list[View]) -> list[tuple[str, int, int]]:
 steps = st.tuples(
     st.integers(0, 5),
     st.sampled_from(["a", "b", "abcde"]),
-    st.sampled_from([1, 3, 120]),
+    st.sampled_from([1, 3, 110]),
     st.integers(0, 2),
     st.sampled_from([0, 0, 0.5, 5]),
 )
 
 
 @pytest.mark.parametrize("way", ["group_by", "twice", "through", "topics and group_by"])
-@settings(max_examples=8)
+@settings(max_examples=scaled(5))
 @given(st.lists(steps, min_size=3, max_size=6), st.booleans())
 def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_once(
     way: str, steps: list[Any], is_redis: bool
