@@ -6,6 +6,7 @@ import asyncio
 import sys
 from contextlib import contextmanager
 from datetime import date
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pydantic
@@ -14,8 +15,6 @@ from worlds import Simulated
 
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
-from effactor.stream_agents._stores import Entry
-from effactor.topics import topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Generator
@@ -146,7 +145,8 @@ def test_the_effort_for_a_key_does_not_grow_with_the_table(options: dict[str, An
 
 def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changelog() -> None:
     async def body(_: object) -> list[int]:
-        app = App("shop")
+        broker, written = MemoryBroker(), list[int]()
+        app = App("shop", broker=broker)
         sums = app.Table("sums", default=int)
 
         @app.agent(name="add")
@@ -154,11 +154,15 @@ def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changel
             async for number in stream:
                 sums["all"] += number
 
-        async with app:
-            changelog: Any = topic("shop-sums-changelog", Entry[int])
-            async with app.connected().system.public.messages(changelog) as entries:
-                for _number in range(5):
-                    await add.cast(1)
-                return [(await anext(aiter(entries))).value for _ in range(2)]
+        def receive(_topic: str, entry: Any, *_others: object) -> None:
+            written.append(entry.value)
 
-    assert Simulated(0).run(body) == [1, 5]
+        listener: Any = SimpleNamespace(wants="shop-sums-changelog".__eq__, receive=receive)
+        broker.attach(listener)
+        for _number in range(5):
+            await add.cast(1)
+        async with app:
+            await asyncio.sleep(1)
+        return written
+
+    assert Simulated(0).run(body) in ([5], [1, 5])

@@ -253,7 +253,7 @@ async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) ->
     async with app:
         now = app.connected().system.world.now().timestamp()
         await count.ask(now + 80_000)
-        with pytest.raises(ValueError, match=r"more than 1 day.*increase ahead="):
+        with pytest.raises(RuntimeError, match=r"more than 1 day.*increase ahead="):
             await count.ask(now + 90_000)
 
 
