@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import sys
 from contextlib import contextmanager
 from datetime import date
@@ -154,8 +155,9 @@ def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changel
             async for number in stream:
                 sums["all"] += number
 
-        def receive(_topic: str, entry: Any, *_others: object) -> None:
-            written.append(entry.value)
+        def receive(name: str, entry: Any, *_others: object) -> None:
+            if name == "shop-sums-changelog":
+                written.append(json.loads(entry.data)["value"])
 
         listener: Any = SimpleNamespace(wants="shop-sums-changelog".__eq__, receive=receive)
         broker.attach(listener)

@@ -41,7 +41,7 @@ class Event(NamedTuple):
     number: int = 1
 
 
-def begin(event: Event, partition: int = 0, *, concurrency: int = 1) -> Changes:
+def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str = "") -> Changes:
     """Begin to handle an event, as an intake does."""
     system = System.here("begin")
 
@@ -50,7 +50,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1) -> Changes:
 
     intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
     member, batch = SimpleNamespace(give_up=give_up), Batch("events", partition, 0, [], 0, 0)
-    changes = Changes(event, system.world.now(), (member, batch, 0), "events")
+    changes = Changes(event, system.world.now(), (member, batch, 0), source)
     changes.intake, changes.number, intake.handled = intake, 1, 0
     return changes
 
@@ -491,3 +491,31 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
         save(changes)
 
     run_with(world, body)
+
+
+async def test_the_clocks_of_sources_go_back_with_events_that_were_refused(world: World) -> None:
+    process = Process()
+    await process.tables.restore(System.here("test"))
+    for source, time, is_stored in (("x", 100, False), ("y", 100, True), ("x", 0, True)):
+        changes = begin(Event("a", time), source=source)
+        changes.intake.sources = 2
+        process.windowed["a"] += 1
+        changes.count()
+        acknowledge(changes.outputs, is_stored=is_stored)
+    assert len(process.windowed.windows("a")) == 4
+
+
+def test_an_expired_key_stays_gone_if_its_removal_is_refused() -> None:
+    async def body(system: ActorSystem) -> Any:
+        tables = Tables("bank")
+        table = tables.table("x", default=int, expires=10)
+        await tables.restore(system_of(system))
+        for key, is_stored in (("a", True), ("b", True), ("c", False)):
+            changes = begin(Event(key, 0))
+            table[key] += 1
+            changes.count()
+            acknowledge(changes.outputs, is_stored=is_stored)
+            await asyncio.sleep(6 * is_stored)
+        return dict(table)
+
+    assert Simulated(0).run(body) == {"b": 1}
