@@ -1,22 +1,12 @@
-"""The promises of every broker, as in docs/actors/publish-and-subscribe.md, live and simulated.
+"""What the brokers in memory and on Redis promise beyond test_all_brokers.py, live and simulated.
 
-A new broker joins `BROKERS`. A real server is there in the live world alone; the model of one is in
-all. What subscribers without a group may rely on is the same with each broker, and has most of its
-tests in test_publishing.py.
-
-| line | tests here | tests there |
-|---|---|---|
-| order | without_a_group, each_message | receives_each_message_once |
-| loss | members_are_gone, a_member_dies, fails_each_time | begin_and_end |
-| duplicates | without_a_group, a_member_dies, its_lease | receives_each_message_once |
-| back-pressure | a_full_partition | a_full_mailbox, without_a_bound |
-| failures | fails_each_time, other_members_go_on | one_failing_subscriber |
+A real server is there in the live world alone; the model of one is in all. What subscribers without
+a group may rely on has most of its tests in test_publishing.py.
 """
 
 from __future__ import annotations
 
 import asyncio
-import re
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
@@ -28,9 +18,8 @@ from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
-from effactor.topics import Encoded, Subscription, free_subscribe, free_unsubscribe, topic
+from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.brokers.memory import GroupMember
-from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -65,10 +54,9 @@ billing = Subscription(orders, group="billing", tries=3, lease=30)
 class Clerk(Actor[Order]):
     """Handles orders for a consumer group, and says which one begins and ends."""
 
-    def __init__(self, log: list[Any], seconds: float = 0, *, fails: int | None = None) -> None:
+    def __init__(self, log: list[Any], seconds: float = 0) -> None:
         self.log = log
         self.seconds = seconds
-        self.fails = fails
 
     def subscriptions(self) -> Iterable[Subscription[Any]]:
         return [billing]
@@ -78,8 +66,6 @@ class Clerk(Actor[Order]):
         name = self.context.self_ref.name
         self.log.append(("begins", name, order.customer, order.number))
         await asyncio.sleep(self.seconds)
-        if order.number == self.fails:
-            raise ZeroDivisionError
         self.log.append(("ends", name, order.customer, order.number))
 
 
@@ -125,10 +111,7 @@ def ended(log: list[Any]) -> dict[str, list[int]]:
     return dict(numbers)
 
 
-ALL: Final = {customer: [1, 2, 3] for customer in "abdg"}
-
-
-def test_without_a_group_each_subscriber_receives_all_messages_once_and_in_order(run: Any) -> None:
+def test_without_a_group_messages_are_in_order_also_across_partitions(run: Any) -> None:
     async def scenario(system: ActorSystem) -> Any:
         loops = [system.messages(orders) for _ in range(2)]
         await send(system, 1, 2, 3, customers="ab")
@@ -137,140 +120,6 @@ def test_without_a_group_each_subscriber_receives_all_messages_once_and_in_order
         return [[(order.number, order.customer) async for order in loop] for loop in loops]
 
     assert run(scenario) == [[(number, customer) for number in (1, 2, 3) for customer in "ab"]] * 2
-
-
-@pytest.mark.parametrize("members", [1, 2, 5])
-def test_each_message_goes_to_one_member_and_those_of_a_key_in_order(
-    run: Any, members: int
-) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> None:
-        for _ in range(members):
-            await system.spawn(lambda: Clerk(log, seconds=1))
-        await send(system, 1, 2, 3)
-        await asyncio.sleep(60)
-
-    run(scenario)
-    assert ended(log) == ALL
-    partitions = {orders.partition_of(customer) for customer in "abdg"}
-    assert len({name for _, name, _, _ in log}) == min(members, len(partitions))
-
-
-def test_messages_wait_for_a_group_whose_members_are_gone(run: Any) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> None:
-        await send(system, 0)  # before the group exists
-        first = await system.spawn(lambda: Clerk(log))
-        await send(system, 1)
-        await asyncio.sleep(1)
-        await first.stop()
-        await first.join()
-        await send(system, 2, 3)
-        await system.spawn(lambda: Clerk(log))
-        await asyncio.sleep(1)
-
-    run(scenario)
-    assert ended(log) == ALL
-
-
-def test_what_was_not_acknowledged_when_a_member_dies_comes_again(run: Any) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> None:
-        first = await system.spawn(lambda: Clerk(log, seconds=5), "first")
-        await send(system, 1, customers="a")
-        await asyncio.sleep(1)
-        await first.stop("now")
-        await system.spawn(lambda: Clerk(log), "second")
-        await asyncio.sleep(1)
-
-    run(scenario)
-    assert log == [
-        ("begins", "first", "a", 1),
-        ("begins", "second", "a", 1),
-        ("ends", "second", "a", 1),
-    ]
-
-
-@pytest.mark.parametrize("mode", ["graceful", "current"])
-def test_a_member_that_stops_between_messages_leaves_none_to_be_handled_twice(
-    run: Any, mode: Any
-) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> None:
-        first = await system.spawn(lambda: Clerk(log, seconds=0.01), "first")
-        await send(system, *range(10), customers="a")
-        await asyncio.sleep(0.055)
-        await system.spawn(lambda: Clerk(log), "second")
-        await first.stop(mode)
-        await asyncio.sleep(1)
-
-    run(scenario)
-    assert ended(log) == {"a": list(range(10))}
-    assert {name for _, name, *_ in log} == {"first", "second"}
-
-
-def test_a_message_that_fails_each_time_is_a_dead_letter_and_holds_up_no_other(run: Any) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> Any:
-        await system.spawn(lambda: Clerk(log, fails=2), "clerk")
-        await send(system, 1, 2, 3, customers="a")
-        await asyncio.sleep(60)
-        return [(letter.target, letter.message, letter.reason) for letter in system.dead_letters]
-
-    ((target, message, reason),) = run(scenario)
-    assert (target, message) == ("/shop/clerk", Order("a", 2))
-    name = rf"orders/{orders.partition_of('a')}/\d+"
-    assert re.fullmatch(rf"{name} failed 3 times, the last time with ZeroDivisionError\(\)", reason)
-    assert [number for what, _, _, number in log if what == "begins"] == [1, 2, 2, 2, 3]
-    assert ended(log) == {"a": [1, 3]}
-
-
-def test_other_members_go_on_while_a_message_fails(run: Any) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> dict[str, list[int]]:
-        for _ in range(2):
-            await system.spawn(lambda: Clerk(log, fails=2))
-        await send(system, 2, customers="a")
-        await send(system, 1)
-        await asyncio.sleep(0.05)  # before the second try
-        return ended(log)
-
-    others = [each for each in "abdg" if orders.partition_of(each) != orders.partition_of("a")]
-    assert run(scenario) == {customer: [1] for customer in others}
-
-
-def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: Any) -> None:
-    log: list[Any] = []
-
-    class Mortal(Clerk):
-        @handler
-        async def handle(self, order: Order) -> None:
-            log.append(order.number)
-            if order.number == 2:
-                await self.stop_self("now")
-                await asyncio.sleep(1)
-
-    async def scenario(system: ActorSystem) -> list[Any]:
-        await system.spawn(lambda: Mortal(log))
-        await send(system, 1, 2, 3, customers="a")
-        for _ in range(3):
-            await asyncio.sleep(1)
-            await system.spawn(lambda: Mortal(log))
-        await asyncio.sleep(1)
-        return [letter.reason for letter in system.dead_letters]
-
-    (reason,) = run(scenario)
-    name = rf"orders/{orders.partition_of('a')}/\d+"
-    assert re.fullmatch(
-        rf"3 members of billing received {name}, and none of them handled it", reason
-    )
-    assert log == [1, 2, 2, 2, 3]
 
 
 def test_a_message_that_takes_too_long_in_each_loop_is_a_dead_letter_at_last(run: Any) -> None:
@@ -292,69 +141,6 @@ def test_a_message_that_takes_too_long_in_each_loop_is_a_dead_letter_at_last(run
 
     seen, dead = run(scenario)
     assert (seen.count(2), seen[-1], dead) == (3, 3, [2])
-
-
-def test_who_takes_longer_than_its_lease_does_not_keep_the_message(run: Any) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> Any:
-        await system.spawn(lambda: Clerk(log, seconds=100), "slow")
-        await send(system, 1, customers="a")
-        await asyncio.sleep(1)
-        await system.spawn(lambda: Clerk(log), "quick")
-        await asyncio.sleep(200)
-        return list(system.dead_letters)
-
-    assert run(scenario) == []
-    assert [(what, who) for what, who, *_ in log] == [
-        ("begins", "slow"),
-        ("begins", "quick"),
-        ("ends", "quick"),
-        ("ends", "slow"),
-    ]
-
-
-def test_a_database_can_refuse_who_has_lost_its_lease(run: Any) -> None:
-    written: list[tuple[str, int]] = []
-
-    class Writer(Actor[Order]):
-        seconds = 100.0
-
-        def subscriptions(self) -> Iterable[Subscription[Any]]:
-            return [billing]
-
-        async def on_receive(self, message: Order) -> None:
-            seconds, Writer.seconds = Writer.seconds, 0
-            await asyncio.sleep(seconds)
-            written.append((self.context.self_ref.name, self.context.message.headers["lease"]))
-
-    async def scenario(system: ActorSystem) -> None:
-        await system.spawn(Writer, "slow")
-        await send(system, 1, customers="a")
-        await asyncio.sleep(1)
-        await system.spawn(Writer, "quick")
-        await asyncio.sleep(200)
-
-    run(scenario)
-    (quick, new), (slow, old) = written
-    assert (quick, slow) == ("quick", "slow")
-    assert new > old
-
-
-@pytest.mark.parametrize("kind", ["overlapping", "pool"])
-def test_a_member_may_handle_several_partitions_at_once(run: Any, kind: str) -> None:
-    log: list[Any] = []
-
-    async def scenario(system: ActorSystem) -> list[Any]:
-        clerk = partial(Clerk, log, seconds=10)
-        await (
-            system.spawn(pool(clerk, 3)) if kind == "pool" else system.spawn(clerk, concurrency=3)
-        )
-        await send(system, 1)
-        await asyncio.sleep(5)
-        return [what for what, *_ in log]
-
-    assert run(scenario) == ["begins"] * 3
 
 
 def test_a_pool_takes_no_more_messages_than_it_has_workers(run: Any) -> None:
@@ -434,47 +220,6 @@ def test_a_member_goes_on_after_its_broker_has_failed(
 
     world.run(body)
     assert ended(log) == {"a": [1]}
-
-
-def test_a_loop_of_a_group_acknowledges_when_it_asks_for_the_next_message(run: Any) -> None:
-    async def scenario(system: ActorSystem) -> Any:
-        seen: list[int] = []
-        received = system.messages(billing)
-        await send(system, 1, 2, 3, customers="a")
-        async for order in received:
-            seen.append(order.number)
-            if order.number == 2:
-                break
-        del received
-        async for order in system.messages(billing):
-            seen.append(order.number)
-            if order.number == 3:
-                return seen
-        return None
-
-    assert run(scenario) == [1, 2, 2, 3]
-
-
-def test_a_compact_topic_keeps_the_last_message_of_each_key(run: Any) -> None:
-    stock = topic("stock", Order | None, compact=True)
-
-    async def scenario(system: ActorSystem) -> Any:
-        received = system.messages(stock)
-        for key, order in (("a", 1), ("b", 2), ("a", 3), ("b", None), ("c", 4), (7, 5)):
-            message = None if order is None else Order(str(key), order)
-            await system.publish(stock, message, key=key)
-        broker: Any = system_of(system).topics.broker
-        kept = await broker.latest(stock)
-        with pytest.raises(ValueError, match="compact, so each message needs a key: publish with"):
-            await system.publish(stock, Order("d", 6))
-        await system.shutdown()
-        assert len([message async for message in received]) == 6
-        return {
-            key: stock.codec.decode(message) if isinstance(message, Encoded) else message
-            for key, message in kept.items()
-        }
-
-    assert run(scenario) == {"a": Order("a", 3), "c": Order("c", 4), 7: Order("7", 5)}
 
 
 def test_a_full_partition_loses_its_oldest_message_if_that_is_chosen(world: World) -> None:

@@ -1,6 +1,6 @@
 """What can go wrong between a process and a real Redis server.
 
-What `RedisBroker` has in common with other brokers is in test_brokers.py.
+What `RedisBroker` has in common with other brokers is in test_all_brokers.py and test_brokers.py.
 """
 
 from __future__ import annotations
