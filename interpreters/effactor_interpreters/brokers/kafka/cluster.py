@@ -3,7 +3,8 @@
 - What has to precede a publication happens `in_turn`: to create a topic, and to note where a
   subscriber begins. So a process receives what it publishes after it has subscribed.
 - Each call to the server has a timeout, and threads are daemons that end with their event loop.
-- The futures of the admin client need no thread of ours.
+- The admin client is replaced when it gets no answer: after a restart of a server, that of
+  librdkafka 2.16 no longer reaches the coordinators of the groups that it has known.
 """
 
 from __future__ import annotations
@@ -50,6 +51,11 @@ _SILENT: Final = re.compile(r"_.*(TIMED_OUT|TRANSPORT|DOWN|RESOLVE|WAIT_COORD|PU
 _REFUSED: Final = re.compile(r"INVALID_(\w+_TIMEOUT|REPLICA|GROUP)|POLICY|TOPIC_EXC|_INVALID_ARG")
 
 
+def warn(error: Exception) -> None:
+    """Log an error in one line."""
+    log.warning("%s; trying again", error)
+
+
 class Known(NamedTuple):
     """What the server says of a topic. *limit* is the size of a batch of records, in bytes."""
 
@@ -72,7 +78,7 @@ class Cluster:
         self._turn = asyncio.Lock()
         self._trouble: tuple[float, KafkaError] | None = None  # the last with a connection
         self._quiet_until = float("inf")  # at the start, trouble is raised and not logged
-        self.admin: Final[Any] = self._client(kafka_admin.AdminClient, {}, {})
+        self.admins: Final = [self._client(kafka_admin.AdminClient, {}, {})]  # the last is used
 
     # ------------------------------------------------------------ clients
 
@@ -116,36 +122,12 @@ class Cluster:
             "enable.partition.eof": group is None,
             "enable.auto.commit": False,
             "enable.auto.offset.store": True,  # `position` needs it
-            "auto.offset.reset": "error",
+            "auto.offset.reset": "earliest",
             "isolation.level": "read_committed",
             "group.protocol": "classic",
             "partition.assignment.strategy": "range,roundrobin",
         }
         return self._client(kafka.Consumer, defaults, fixed)
-
-    def poll(self, consumer: Any) -> tuple[list[Any], list[Any]]:
-        """Return the next records, and apart from them the errors and ends of partitions."""
-        records = consumer.consume(2000, 0) or [
-            it for it in [consumer.poll(TICK)] if it is not None
-        ]
-        if not any(map(kafka.Message.error, records)):
-            return records, []
-        events = [it for it in records if it.error() and not self._is_reset(consumer, it)]
-        return [it for it in records if not it.error()], events
-
-    def _is_reset(self, consumer: Any, event: Any) -> bool:
-        """Go on with the oldest record, if the server no longer has the next one."""
-        if event.error().name() != "_AUTO_OFFSET_RESET":
-            return False
-        place = TopicPartition(event.topic(), event.partition())
-        place.offset = consumer.get_watermark_offsets(place, self.timeout)[0]
-        text = (
-            "Kafka at %s no longer has offset %d of %s/%d: retention has removed records that were "
-            "not read, or the topic was recreated; reading goes on at offset %d"
-        )
-        log.error(text, self.settings, event.offset(), place.topic, place.partition, place.offset)
-        consumer.seek(place)
-        return True
 
     # ------------------------------------------------------------ errors
 
@@ -156,8 +138,12 @@ class Cluster:
         return one_line(text, 500)
 
     def _log(self, level: int, text: str, *values: object) -> None:
-        """Log a line of librdkafka as a detail: it repeats each trouble for each client."""
-        log.log(min(level, logging.INFO), "%s", self._safe(text % values))
+        """Log a line of librdkafka. Most are details, which it repeats for each client."""
+        if level >= logging.WARNING and "offset reset" in (line := self._safe(text % values)):
+            why = "retention has removed records that were not read, or the topic was recreated"
+            log.error("%s; reading goes on at the oldest record: %s", why, line.partition(": ")[2])
+        else:
+            log.log(min(level, logging.INFO), "%s", self._safe(text % values))
 
     def _troubled(self, error: KafkaError) -> None:
         now = monotonic()
@@ -165,7 +151,7 @@ class Cluster:
             self._trouble = now, error
         elif now > self._quiet_until:
             self._quiet_until = now + 60
-            log.warning("%s", self.error("the connection is lost, and is tried again", error))
+            log.warning("the connection to Kafka at %s is lost, and is tried again", self.settings)
 
     def error(self, what: str, cause: KafkaError | None = None) -> Exception:
         """Return the error for what has failed; without a cause, the server has not answered."""
@@ -191,16 +177,19 @@ class Cluster:
         except KafkaException as error:
             raise self.error(what, error.args[0]) from None
 
-    async def insist(self, attempt: Callable[[], Awaitable[object]]) -> None:
-        """Try something each second until it succeeds. Log an error if it differs from the last."""
-        last = ""
+    async def insist(
+        self, attempt: Callable[[], Awaitable[object]], report: Callable[[Exception], None] = warn
+    ) -> None:
+        """Try something each second until it succeeds. Report the same error once a minute."""
+        last, until = "", 0.0
         while True:
             try:
                 await attempt()
                 return
             except Exception as error:
-                if last != (last := str(error)):
-                    log.warning("%s; trying again", error)
+                if str(error) != last or monotonic() > until:
+                    last, until = str(error), monotonic() + 60
+                    report(error)
             await asyncio.sleep(1)
 
     # ------------------------------------------------------------ tasks and threads
@@ -260,10 +249,16 @@ class Cluster:
 
     async def ask(self, what: str, method: str, *values: Any) -> list[Any]:
         """Call a method of the admin client, and return the result for each item."""
-        with self.explained(what):
-            found = getattr(self.admin, method)(*values, request_timeout=self.timeout)
-            futures: Iterable[Any] = [found] if isinstance(found, Future) else found.values()
-            return await asyncio.gather(*map(asyncio.wrap_future, futures))
+        client = self.admins[-1]
+        try:
+            with self.explained(what):
+                found = getattr(client, method)(*values, request_timeout=self.timeout)
+                futures: Iterable[Any] = [found] if isinstance(found, Future) else found.values()
+                return await asyncio.gather(*map(asyncio.wrap_future, futures))
+        except ConnectionError:
+            if client in self.admins[-1:]:
+                self.admins.append(self._client(kafka_admin.AdminClient, {}, {}))
+            raise
 
     async def start(self) -> None:
         """Wait for an answer of the server, and for what is in turn."""
@@ -287,7 +282,7 @@ class Cluster:
         return {(it.topic, it.partition): it.offset for it in places if it.offset >= 0}
 
     async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> None:
-        """Look up a topic, and create it if it is missing. Only its owner creates one of replies."""
+        """Look up a topic, and create it if it is missing; one for replies only if it *is_own*."""
         name = topic.name
         if name in self.topics:
             return
@@ -330,15 +325,15 @@ class Cluster:
 
     # ------------------------------------------------------------ writing
 
-    def check(self, record: Record, message: object = "a message") -> None:
+    def check(self, record: Record) -> None:
         """Refuse a record that its topic would refuse, if the topic is known."""
         if (known := self.topics.get(record.topic.name)) is None:
             return
         if record.partition is not None and record.partition >= known.partitions:
             raise no_partition(record.topic, record.partition, known.partitions)
         if record.size > known.limit:
-            size = f"its record has {record.size} bytes, and the topic {record.topic.name!r} takes"
-            raise Unencodable(message, f"{size} {known.limit}; raise its max.message.bytes")
+            what = f"the topic {record.topic.name!r} takes {known.limit}"
+            raise Unencodable(f"{record.size} bytes", f"{what}; raise its max.message.bytes")
 
     def is_queued(self, producer: Any, record: Record, report: Callable[..., object]) -> bool:
         """Queue a record if there is room. *report* gets an error or None, and the record."""
@@ -356,6 +351,13 @@ class Cluster:
         """Return the error for a record that was not stored. Its topic may have changed."""
         self.topics.pop(name, None)
         return self.error(f"cannot write to the topic {name!r}", cause)
+
+
+def poll(consumer: Any) -> tuple[list[Any], list[Any]]:
+    """Return the next records, and apart from them the errors and the ends of partitions."""
+    found = consumer.consume(2000, 0) or [it for it in [consumer.poll(TICK)] if it is not None]
+    events = list(filter(kafka.Message.error, found))
+    return [it for it in found if not it.error()] if events else found, events
 
 
 def check_name(topic: Topic[Any]) -> None:

@@ -64,14 +64,17 @@ class Connection:
 
     def _serve(self) -> None:
         """Let the producer and the admin client report, until the end; then close them."""
-        loop, producer = self.cluster.loop, self._producer
-        with self.cluster.admin as admin, producer:
-            while self._is_open and not loop.is_closed():
-                admin.poll(0)
-                if producer.poll(TICK) and self._reports:
-                    with suppress(RuntimeError):  # the loop is closed
-                        loop.call_soon_threadsafe(self._settle)
-            producer.purge()
+        loop, producer, admins = self.cluster.loop, self._producer, self.cluster.admins
+        while self._is_open and not loop.is_closed():
+            admins[-1].poll(0)
+            if len(admins) > 2:  # the requests of the oldest have timed out
+                admins.pop(0).__exit__(None, None, None)
+            if producer.poll(TICK) and self._reports:
+                with suppress(RuntimeError):  # the loop is closed
+                    loop.call_soon_threadsafe(self._settle)
+        producer.purge()
+        for client in (producer, *admins):
+            client.__exit__(None, None, None)
 
     async def flush(self) -> None:
         """Wait for what was published, and for the commits of the groups that were left."""
@@ -104,7 +107,7 @@ class Connection:
         """Return the record of a message, unless Kafka would refuse it."""
         check_name(topic)
         record = write(topic, message, key, partition)
-        self.cluster.check(record, message)
+        self.cluster.check(record)
         return record
 
     def publish(self, record: Record, sender: Any = None) -> Awaitable[None]:

@@ -31,7 +31,7 @@ from uuid import uuid4
 
 from effactor.topics._broker import Batch, Output
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
-from effactor_interpreters.brokers.kafka.cluster import TICK, kafka, log, places
+from effactor_interpreters.brokers.kafka.cluster import TICK, Cluster, kafka, log, places, poll
 from effactor_interpreters.brokers.kafka.records import has_envelopes, read, write_letter
 
 if TYPE_CHECKING:
@@ -76,6 +76,7 @@ class LocalGroup:
 
     def __init__(self, here: Connection, topic: Topic[Any], name: str, *, temporary: bool) -> None:
         self.here: Final = here
+        self.cluster: Final[Cluster] = here.cluster
         self.topic: Final = topic
         self.name: Final = name
         self.is_temporary: Final = temporary
@@ -100,7 +101,7 @@ class LocalGroup:
         return self.is_temporary and self.task is not None and self.task.done()
 
     async def _begin(self) -> None:
-        cluster, name = self.here.cluster, self.topic.name
+        cluster, name = self.cluster, self.topic.name
         await cluster.ensure(self.topic)
         if cluster.settings.start == "earliest" and not self.is_temporary:
             self.starts = await cluster.offsets(name, "earliest")
@@ -113,7 +114,7 @@ class LocalGroup:
 
     async def without_offsets(self, numbers: list[int]) -> list[Any]:
         """Return where those of some partitions begin that have no committed offset."""
-        known, name = await self.here.cluster.committed(self.name), self.topic.name
+        known, name = await self.cluster.committed(self.name), self.topic.name
         return places(name, {n: self.starts.get(n, 0) for n in numbers if (name, n) not in known})
 
     def join(self, lease: float, wake: Callable[[], None]) -> KafkaMember:
@@ -122,7 +123,8 @@ class LocalGroup:
         self.members[member] = lease
         self.rules.join(member, lease)
         if self.task is None or self.task.done():
-            self.failure, self.task = None, self.here.cluster.spawn(self._run())
+            self.failure = None
+            self.task = self.cluster.spawn(self.cluster.insist(self._run, self._failed))
         return member
 
     def leave_all(self) -> None:
@@ -137,20 +139,16 @@ class LocalGroup:
             member.wake()
 
     async def _run(self) -> None:
-        cluster, last = self.here.cluster, ""
         while self.members:
-            try:
-                await cluster.in_turn(self._begin)
-                await cluster.in_thread(_Session(self).run)
-            except Exception as error:
-                await self.forget()
-                is_new, last = str(error) != last, str(error)
-                if is_new and isinstance(error, PermissionError | ValueError):
-                    self.failure = error
-                    self.wake()
-                elif is_new:
-                    log.warning("%s; the group %s goes on from its last commit", error, self.name)
-                await asyncio.sleep(1 if self.members else 0)
+            await self.cluster.in_turn(self._begin)
+            await self.cluster.in_thread(_Session(self).run)
+
+    def _failed(self, error: Exception) -> None:
+        if isinstance(error, PermissionError | ValueError):
+            self.failure = error
+            self.wake()
+        else:
+            log.warning("%s; the group %s goes on from its last commit", error, self.name)
 
     # ------------------------------------------------------------ what the thread has done here
 
@@ -163,7 +161,7 @@ class LocalGroup:
             self.wake()
 
         self._hold(numbers)
-        self._catching_up = self.here.cluster.spawn(self.here.cluster.insist(catch_up))
+        self._catching_up = self.cluster.spawn(self.cluster.insist(catch_up))
 
     def _hold(self, numbers: list[int]) -> None:
         if self._catching_up is not None:
@@ -194,7 +192,7 @@ class LocalGroup:
 
     async def drain(self) -> None:
         """Hand out nothing more, and wait a while for the running handlers."""
-        loop = self.here.cluster.loop
+        loop = self.cluster.loop
         if self._catching_up is not None:
             self._catching_up.cancel()
         self.is_open, deadline = False, loop.time() + _DRAIN
@@ -211,7 +209,7 @@ class LocalGroup:
         last: dict[object, Record] = {}
         for number, (record, _) in enumerate(self.outputs):
             last[(record.topic.name, record.key) if record.topic.compact else number] = record
-        records, outputs, cluster = list(last.values()), len(self.outputs), self.here.cluster
+        records, outputs, cluster = list(last.values()), len(self.outputs), self.cluster
         for name, topic in {it.topic.name: it.topic for it in records}.items():
             if cluster.turns or name not in cluster.topics:
                 await cluster.in_turn(cluster.ensure, topic)
@@ -244,7 +242,7 @@ class _Session:
     """The consumer of a group, until it fails or has no members. It runs on a thread."""
 
     def __init__(self, group: LocalGroup) -> None:
-        self._group, self._cluster = group, group.here.cluster
+        self._group, self._cluster = group, group.cluster
         self._name = group.topic.name
         self._consumer: Any = None
         self._producer: Any = None
@@ -287,7 +285,7 @@ class _Session:
                     if numbers:
                         change(places(self._name, dict.fromkeys(numbers, 0)))
                 self._paused = full
-                (found, errors), polled = cluster.poll(consumer), monotonic()
+                (found, errors), polled = poll(consumer), monotonic()
                 if errors:
                     cluster.topics.pop(self._name, None)  # it may have been deleted
                     raise kafka.KafkaException(errors[0].error())
@@ -375,7 +373,7 @@ class KafkaMember:
             raise group.failure
         if group.is_open and self in group.members:
             ends = [held.first + len(held.records) for held in group.held]
-            found = group.rules.take(self, ends, group.here.cluster.loop.time(), ahead=ahead)
+            found = group.rules.take(self, ends, group.cluster.loop.time(), ahead=ahead)
         if found is None:
             group.waiting[self] = None
             return None
@@ -401,7 +399,7 @@ class KafkaMember:
         if not is_held:
             return False
         assigned = Assigned(place, batch.first, batch.first + len(batch.ids), batch.tries, lease)
-        now, held = group.here.cluster.loop.time(), group.held[place]
+        now, held = group.cluster.loop.time(), group.held[place]
         end = batch.first + handled
         goes_on = rules.acknowledge(self, assigned, end, now, releases=not group.is_open)
         if (number := rules.acknowledged(place) - held.first) > 0:

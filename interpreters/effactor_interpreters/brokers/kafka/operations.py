@@ -90,7 +90,7 @@ class Operations:
 
         def list_topics() -> None:
             with cluster.explained("cannot list the topics"):
-                names.extend(cluster.admin.list_topics(timeout=cluster.timeout).topics)
+                names.extend(cluster.admins[-1].list_topics(timeout=cluster.timeout).topics)
 
         if not topic:
             await cluster.in_thread(list_topics)

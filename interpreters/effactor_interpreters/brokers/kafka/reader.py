@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor_interpreters.brokers.kafka.cluster import log, places
+from effactor_interpreters.brokers.kafka.cluster import log, places, poll
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -63,7 +63,7 @@ class Reader:
     def _read(self) -> None:
         cluster = self._cluster
         with cluster.explained("cannot read"), cluster.consumer() as consumer:
-            while (wanted := cluster.on_loop(self._deliver(*cluster.poll(consumer)))) != []:
+            while (wanted := cluster.on_loop(self._deliver(*poll(consumer)))) != []:
                 if wanted is not None:
                     consumer.assign(wanted)
 
@@ -82,7 +82,7 @@ class Reader:
         for event in events:
             name, number = event.topic(), event.partition()
             if event.error().name() == "_PARTITION_EOF":  # offsets have gaps, so only this tells
-                following[name][number] = max(following[name][number], event.offset())
+                following[name][number] = event.offset()
                 continue
             error = self._cluster.error(f"cannot read the topic {name!r}", event.error())
             if str(self._errors.get(name)) != str(error):

@@ -1,0 +1,726 @@
+"""`KafkaBroker` on Apache Kafka: the promises of docs/production/kafka.md, records, and bad input.
+
+What it has in common with other brokers is in test_all_brokers.py: order within a key (promise 1),
+at least once (3), dead letters (8), and leases and tries within a process (9).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import socket
+import subprocess
+import sys
+import threading
+from collections import Counter
+from contextlib import AsyncExitStack
+from dataclasses import dataclass
+from functools import partial, wraps
+from time import monotonic
+from typing import TYPE_CHECKING, Any, Final
+
+import confluent_kafka
+import confluent_kafka.admin
+import pytest
+from kafka_node import PASSWORD, USER
+from kafka_servers import new_name, until
+from worlds import Simulated
+
+from effactor import Actor, ActorSystem
+from effactor.errors import Unencodable
+from effactor.interpreters import KafkaBroker
+from effactor.schedules import spaced
+from effactor.stream_agents import App, StreamT
+from effactor.topics import Prefix, Subscription, topic
+from effactor.topics._broker import Output
+from effactor_interpreters.brokers.kafka import consumer_group
+from effactor_interpreters.brokers.kafka.cluster import Cluster
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator
+
+    from kafka_node import KafkaAddress, KafkaNode
+
+    from effactor.topics._broker import Batch, Member
+
+kafka: Final[Any] = confluent_kafka
+admin: Final[Any] = confluent_kafka.admin
+
+
+@dataclass(frozen=True)
+class Order:
+    customer: str
+    amount: int
+
+
+class Kafka:
+    """A topic's name, processes of effactor, and another program that uses confluent-kafka."""
+
+    def __init__(self, address: str) -> None:
+        self.address = address
+        self.name = new_name()
+        self.stack = AsyncExitStack()
+        self.config = {"bootstrap.servers": address, "log_level": 0}
+        self.admin = admin.AdminClient(self.config)
+        self.orders = topic(self.name, Order, key=lambda order: order.customer)
+
+    def broker(self, **options: Any) -> KafkaBroker:
+        return KafkaBroker(self.address, **options)
+
+    async def system(self, broker: KafkaBroker | None = None, **options: Any) -> ActorSystem:
+        system = ActorSystem(broker=broker or self.broker(**options))
+        return await self.stack.enter_async_context(system)
+
+    async def start(self, app: App) -> None:
+        await self.stack.enter_async_context(app)
+
+    async def ask(self, method: str, *values: Any) -> Any:
+        (future,) = getattr(self.admin, method)(*values).values()
+        return await asyncio.wrap_future(future)
+
+    async def create(self, name: str, partitions: int = 1, config: Any = None) -> None:
+        await self.ask("create_topics", [admin.NewTopic(name, partitions, config=config or {})])
+        await until(lambda: self.partitions(name) == partitions)
+
+    def partitions(self, name: str) -> int:
+        return len(self.admin.list_topics(name, timeout=30).topics[name].partitions)
+
+    def write(self, *values: Any, name: str = "", **options: Any) -> None:
+        with kafka.Producer(self.config) as producer:
+            for value in values:
+                producer.produce(name or self.name, value, **options)
+
+    async def read(self, name: str, count: int = 0) -> list[Any]:
+        """Return all committed records of a topic, when it has so many."""
+
+        def read() -> list[Any]:
+            records, ends, end = list[Any](), set[int](), monotonic() + 100
+            with kafka.Consumer(self.config | options) as consumer:
+                consumer.assign([kafka.TopicPartition(name, n, 0) for n in range(partitions)])
+                while len(ends) < partitions or len(records) < count:
+                    assert monotonic() < end
+                    for record in consumer.consume(1000, 0.05):
+                        ends.add(record.partition()) if record.error() else records.append(record)
+            return records
+
+        options = {"group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True}
+        options |= {"isolation.level": "read_committed", "fetch.wait.max.ms": 50}
+        await until(lambda: self.partitions(name))
+        partitions = self.partitions(name)
+        return await asyncio.to_thread(read)
+
+
+@pytest.fixture
+def at(kafka_server: KafkaAddress) -> Iterator[Kafka]:
+    here = Kafka(kafka_server.address)
+    with here.admin:
+        yield here
+
+
+def live(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+    """Run a test by the real clock, end its systems, and check that no thread of theirs is left."""
+
+    @wraps(test)
+    def run(at: Kafka, **fixtures: Any) -> None:
+        async def body() -> None:
+            async with asyncio.timeout(200), at.stack:
+                await test(at, **fixtures)
+            assert not our_threads()
+
+        asyncio.run(body())
+
+    return run
+
+
+def our_threads() -> list[str]:
+    return [it.name for it in threading.enumerate() if "Kafka" in it.name]
+
+
+def order(customer: str, amount: int = 1) -> bytes:
+    return json.dumps({"customer": customer, "amount": amount}).encode()
+
+
+async def take(messages: Any, count: int) -> list[Any]:
+    loop = aiter(messages)
+    return [await anext(loop) for _ in range(count)]
+
+
+async def taken(member: Member) -> Batch:
+    while (batch := member.take()) is None:  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+    return batch
+
+
+def lines(caplog: pytest.LogCaptureFixture) -> list[str]:
+    """Return what a user sees of the broker's log."""
+    ours = [it for it in caplog.records if it.name == "effactor.kafka"]
+    return [it.getMessage() for it in ours if it.levelno >= logging.WARNING]
+
+
+# ------------------------------------------------------------ promises
+
+
+@live
+async def test_publish_returns_when_kafka_has_the_record_where_java_would_put_it(at: Kafka) -> None:
+    broker, orders = at.broker(), topic(at.name, Order, partitions=7)
+    system = await at.system(broker)
+    # The hashes that Apache Kafka's own tests expect of murmur2.
+    hashes = {"21": -973932308, "foobar": -790332482, "abc": 479470107}
+    for key in hashes:
+        await system.publish(orders, Order("a", 1), key=key)
+    await system.publish(orders, Order("a", 1), key=21)
+    await broker.publish(orders, Order("a", 1), "chosen", None, 6)
+    places = {(key.encode(), (hashed & 0x7FFFFFFF) % 7) for key, hashed in hashes.items()}
+    records = await at.read(at.name)
+    assert {(it.key(), it.partition()) for it in records} == places | {(b"chosen", 6)}
+    assert [json.loads(it.value()) for it in records] == [{"customer": "a", "amount": 1}] * 5
+    plain = (("effactor-type", f"{__name__}:Order".encode()),)
+    headers = Counter(tuple(it.headers()) for it in records)
+    assert headers == {plain: 4, (("effactor-key", b"int"), *plain): 1}
+    with pytest.raises(ValueError, match="has partitions 0 to 6, got 7"):
+        await broker.publish(orders, Order("a", 1), None, None, 7)
+
+
+def counting(
+    at: Kafka, broker: KafkaBroker, seen: list[int], seconds: float = 0
+) -> tuple[App, Any]:
+    """Return an app that adds orders to a table, and sends each new total to a topic."""
+    app = App(at.name, broker=broker)
+    totals = app.Table("totals", default=int)
+    out = app.topic(f"{at.name}-out", value_type=int)
+
+    @app.agent(app.topic(at.name, value_type=Order), name="add")
+    async def _(orders: StreamT[Order]) -> None:
+        async for each in orders:
+            seen.append(each.amount)
+            totals[each.customer] += 1
+            await out.send(value=totals[each.customer])
+            await asyncio.sleep(seconds)
+
+    return app, totals
+
+
+@pytest.mark.parametrize("is_stored", [False, True], ids=["aborted", "unanswered"])
+@live
+async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
+    at: Kafka, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, is_stored: bool
+) -> None:
+    failures, make = [kafka.KafkaException(kafka.KafkaError(-185))], Cluster.producer
+
+    class Failing:
+        def __init__(self, cluster: Cluster, **fixed: Any) -> None:
+            self.real = make(cluster, **fixed)
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self.real, name)
+
+        def commit_transaction(self, timeout: float) -> None:
+            if is_stored or not failures:
+                self.real.commit_transaction(timeout)
+            if failures:
+                raise failures.pop()
+
+    monkeypatch.setattr(Cluster, "producer", lambda it, **f: Failing(it, **f) if f else make(it))
+    await at.create(at.name)
+    at.write(*[order("a")] * 3)
+    broker, seen = at.broker(), list[int]()
+    app, totals = counting(at, broker, seen)
+    await at.start(app)
+    await until(lambda: not failures)
+    at.write(*[order("a")] * 2)
+    assert [it.value() for it in await at.read(f"{at.name}-out", 5)] == [
+        b"%d" % n for n in range(1, 6)
+    ]
+    assert (totals["a"], len(seen) > 5) == (5, not is_stored)
+    assert "goes on from its last commit" in lines(caplog)[0]
+    await app.stop()
+    await at.start((restored := counting(at, broker, seen))[0])  # the broker is used again
+    assert dict(restored[1]) == {"a": 5}
+
+
+@live
+async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
+    at: Kafka, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session: Any = consumer_group._Session
+    transact, is_back, is_away = session._transact, threading.Event(), threading.Event()
+
+    def late(*arguments: Any) -> None:
+        if not is_away.is_set():
+            is_away.set()
+            is_back.wait(100)
+        transact(*arguments)
+
+    monkeypatch.setattr(session, "_transact", late)
+    at.stack.callback(is_back.set)
+    await at.create(at.name)
+    at.write(order("a"))
+    config = {"max.poll.interval.ms": 3000, "session.timeout.ms": 3000}
+    bills, results = topic(f"{at.name}-bills", str), list[tuple[str, bool]]()
+    for who, broker in (("away", at.broker(config=config)), ("next", at.broker())):
+        await at.system(broker)
+        member = broker.join(Subscription(at.orders, at.name), lambda: None)
+        done = partial(lambda *result: results.append(result), who)
+        member.acknowledge(await taken(member), 1, [Output(broker.prepare(bills, who, None), done)])
+        await until(is_away.is_set)
+    await until(lambda: results)
+    is_back.set()
+    await until(lambda: len(results) == 2)
+    assert results == [("next", True), ("away", False)]
+    assert [it.value() for it in await at.read(bills.name)] == [b"next"]
+
+
+@live
+async def test_a_worker_that_joins_or_leaves_causes_no_duplicates(at: Kafka) -> None:
+    await at.create(at.name, 2)
+    for partition, customer in enumerate("ab"):
+        at.write(*(order(customer, 2 * n + partition) for n in range(2000)), partition=partition)
+    seen: list[list[int]] = [[], []]
+    (first, _), (second, totals) = (
+        counting(at, at.broker(), its, seconds)
+        for its, seconds in zip(seen, (0.05, 0), strict=True)
+    )
+    await at.start(first)
+    await until(lambda: seen[0])
+    await at.start(second)
+    await until(lambda: seen[1])
+    await first.stop()
+    await until(lambda: dict(totals) == {"a": 2000, "b": 2000})
+    assert sorted(seen[0] + seen[1]) == list(range(4000))
+
+
+@live
+async def test_a_new_group_begins_at_the_oldest_record_and_is_a_group_of_kafka(at: Kafka) -> None:
+    system = await at.system()
+    await system.publish(at.orders, Order("a", 1))
+    assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("a", 1)]
+    assert len((await at.ask("describe_consumer_groups", [at.name])).members) == 1
+
+
+@live
+async def test_a_missing_topic_is_created_and_an_existing_one_keeps_its_partitions(
+    at: Kafka,
+) -> None:
+    system, new = await at.system(), topic(f"{at.name}-new", int, partitions=2, compact=True)
+    await at.create(at.name, 3)
+    at.write(order("a"), partition=2)
+    await system.publish(new, 1, key="a")
+    assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("a", 1)]
+    assert (at.partitions(at.name), at.partitions(new.name)) == (3, 2)
+    config = await at.ask("describe_configs", [admin.ConfigResource("topic", new.name)])
+    assert config["cleanup.policy"].value == "compact"
+
+
+@live
+async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(at: Kafka) -> None:
+    await at.create(at.name)
+    odd = {"effactor-key": "int", "effactor-type": b"\xff", "Faust-Ag-ReplyTo": None}
+    large = b"x" * 1_040_000
+    at.config["message.max.bytes"] = 2**21
+    at.write(b"{", None, large, key=b"\xff", headers=odd)
+    at.write(order("after"))
+    system = await at.system()
+    assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("after", 1)]
+    letters = await at.read(f"{at.name}.dead-letters", 3)
+    assert [it.value() for it in letters] == [b"{", b"null", large]
+    headers = dict(letters[0].headers())
+    assert headers["effactor-letter-id"] == f"{at.name}/0/0".encode()
+    assert (headers["effactor-letter-key"], headers["effactor-type"]) == (b"\xff", b"\xff")
+
+
+@live
+async def test_a_slow_handler_keeps_its_partition_from_other_processes(at: Kafka) -> None:
+    await at.create(at.name)
+    at.write(order("a"))
+    group, (slow, other) = Subscription(at.orders, at.name), (at.broker(patience=3), at.broker())
+    await at.system(slow)
+    await at.system(other)
+    member = slow.join(group, lambda: None)
+    batch = await taken(member)
+    await asyncio.sleep(4)  # longer than a session: the consumer is polled meanwhile
+    member.acknowledge(batch, 1)
+    while (await other.groups(at.name))[0].behind != (0,):  # noqa: ASYNC110
+        await asyncio.sleep(0.05)
+
+
+# ------------------------------------------------------------ records
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "data"),
+    [
+        (Order, Order("ä", 1), '{"customer":"ä","amount":1}'.encode()),
+        ("json", {"a": [1]}, b'{"a":[1]}'),
+        ("text", 'a "b"', b'a "b"'),
+        ("raw", b"\xffReqRepRe", b"\xffReqRepRe"),
+    ],
+)
+@live
+async def test_values_are_what_other_programs_write_and_read(
+    at: Kafka, kind: Any, value: Any, data: bytes
+) -> None:
+    await at.create(at.name)
+    at.write(data)
+    app, seen = App(at.name, broker=at.broker()), list[Any]()
+
+    @app.agent(
+        app.topic(at.name, value_type=kind), sink=[app.topic(f"{at.name}-2", value_type=kind)]
+    )
+    async def _(values: StreamT[Any]) -> Any:
+        async for each in values:
+            seen.append(each)
+            yield each
+
+    await at.start(app)
+    assert ([it.value() for it in await at.read(f"{at.name}-2", 1)], seen) == ([data], [value])
+
+
+@pytest.mark.parametrize("grouped", [False, True])
+@live
+async def test_a_handler_sees_the_key_and_the_headers_of_a_record(at: Kafka, grouped: bool) -> None:
+    seen: list[Any] = []
+
+    class Clerk(Actor[Order]):
+        def subscriptions(self) -> list[Subscription[Any]]:
+            return [Subscription(at.orders, at.name if grouped else None)]
+
+        def on_receive(self, message: Order) -> None:
+            seen.append(self.context.message.headers)
+
+    await (await at.system(broker := at.broker())).spawn(Clerk)
+    await broker.start()  # waits until the subscription has begun
+    at.write(order("a"), key="ä", headers={"trace": b"7"})
+    await until(lambda: seen)
+    assert (seen[0]["key"], seen[0]["trace"]) == ("ä", b"7")
+
+
+@live
+async def test_none_is_a_tombstone_in_a_compact_topic(at: Kafka) -> None:
+    stock: Any = topic(at.name, int | None, compact=True)
+    system = await at.system(broker := at.broker())
+    for key, value in (("a", 1), ("b", 2), ("c", 3), ("a", None)):
+        await system.publish(stock, value, key=key)
+    assert [it.value() for it in await at.read(at.name)] == [b"1", b"2", b"3", None]
+    at.write(None, key="b")
+    assert list(await broker.latest(stock)) == ["c"]
+
+
+@live
+async def test_an_actor_does_not_receive_what_it_publishes(at: Kafka) -> None:
+    system, seen = await at.system(), list[tuple[str, int]]()
+
+    class Echo(Actor[Order]):
+        def subscriptions(self) -> list[Subscription[Any]]:
+            return [Subscription(at.orders)]
+
+        async def on_receive(self, message: Order) -> None:
+            seen.append((self.context.self_ref.name, message.amount))
+            if message.amount == 1:
+                await system.publish(at.orders, Order("a", 2))
+                await self.context.self_ref.tell(Order("a", 0))
+
+    await system.spawn(Echo, "other")
+    await (await system.spawn(Echo, "sender")).tell(Order("a", 1))
+    await until(lambda: ("sender", 0) in seen)
+    await system.publish(at.orders, Order("a", 3))
+    await until(lambda: {("sender", 3), ("other", 3)} <= set(seen))
+    assert [name for name, amount in seen if amount == 2] == ["other"]
+
+
+@live
+async def test_an_ask_has_fausts_form_and_its_topic_for_replies_is_deleted(at: Kafka) -> None:
+    app = App(at.name, broker=at.broker())
+
+    @app.agent(app.topic(at.name, value_type=Order))
+    async def inverts(orders: StreamT[Order]) -> Any:
+        async for each in orders:
+            yield 1 / each.amount
+
+    def replies() -> list[str]:
+        return [it for it in at.admin.list_topics(timeout=30).topics if f"{at.name}-replies" in it]
+
+    await at.start(app)
+    await inverts.cast(Order("a", 1))
+    assert not replies()
+    assert await inverts.ask(Order("a", 2)) == 0.5
+    with pytest.raises(Exception, match="ZeroDivisionError"):
+        await inverts.ask(Order("a", 0))
+    ask = (await at.read(at.name))[1]
+    assert json.loads(ask.value()) == {"customer": "a", "amount": 2}
+    assert [dict(ask.headers())["Faust-Ag-ReplyTo"].decode()] == replies()
+
+    back = f"{at.name}-back"
+    at.write(order("a", 4), headers={"Faust-Ag-ReplyTo": back, "Faust-Ag-CorrelationId": "1"})
+    request = {"value": json.loads(order("a", 8)), "reply_to": back, "correlation_id": "2"}
+    at.write(json.dumps(request | {"__faust": {"ns": "@ReqRepRequest"}}))
+    got = [json.loads(it.value()) for it in await at.read(back, 2)]
+    assert [(it["correlation_id"], it["value"]) for it in got] == [("1", 0.25), ("2", 0.125)]
+    assert got[0]["__faust"] == {"ns": "@ReqRepResponse"}
+    await app.stop()
+    await until(lambda: not replies())
+
+
+# ------------------------------------------------------------ operations
+
+
+@live
+async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> None:
+    async def run(*arguments: str) -> list[list[str]]:
+        where = "--broker", f"kafka://{at.address}"
+        command = sys.executable, "-m", "effactor", "topics", *arguments, *where
+        said = await asyncio.to_thread(subprocess.check_output, command, text=True)
+        return [line.split() for line in said.splitlines()]
+
+    await at.create(at.name)
+    with kafka.Producer(at.config | {"transactional.id": at.name}) as producer:
+        producer.init_transactions(30)
+        for value in (b"odd", order("a")):
+            producer.begin_transaction()
+            producer.produce(at.name, value)
+            producer.commit_transaction(30)
+    system = await at.system(broker := at.broker())
+    loop = aiter(system.messages(Subscription(at.orders, "billing-" + at.name)))
+    await anext(loop)
+    waiting = asyncio.ensure_future(anext(loop, None))
+    while (await broker.groups(at.name))[0].behind != (0,):  # noqa: ASYNC110
+        await asyncio.sleep(0.05)  # although a commit marker follows the last record
+    row = [at.name, "billing-" + at.name]
+    assert (await run("lag", at.name))[1:] == [[*row, "0", "0", "1"]]
+    await system.shutdown()
+    await waiting
+    (letter,) = await run("dead-letters", "resend", at.name)
+    assert (letter[1:3], letter[-1]) == ([f"{at.name}/0/0", row[1]], "odd")
+    assert (await run("groups", at.name))[1][:4] == [*row, "0", "1"]
+
+
+@live
+async def test_two_apps_share_a_broker_and_see_the_same_table(at: Kafka) -> None:
+    broker, seen = at.broker(), list[int]()
+    (worker, totals), reader = counting(at, broker, seen), App(at.name, broker=broker)
+    copy = reader.Table("totals", default=int)
+    await at.create(at.name)
+    await at.start(reader)
+    await at.start(worker)
+    at.write(*[order("a")] * 3)
+    await until(lambda: dict(copy) == {"a": 3})
+    await reader.stop()
+    at.write(order("a"))
+    await at.read(f"{at.name}-out", 4)
+    assert totals["a"] == 4
+
+
+@pytest.mark.parametrize(("records", "size"), [(40_000, 1), (120, 500_000)])
+@live
+async def test_a_stuck_partition_is_paused_and_the_other_goes_on(
+    at: Kafka, monkeypatch: pytest.MonkeyPatch, records: int, size: int
+) -> None:
+    monkeypatch.setattr(consumer_group, "_BYTES", 2**21)
+    await at.create(at.name, 2)
+    at.write(*[b"x" * size] * records, partition=0)
+    await at.system(broker := at.broker())
+    member: Any = broker.join(Subscription(topic(at.name, bytes), at.name), lambda: None)
+    first = await taken(member)
+    for _ in range(5):
+        at.write(b"other", partition=1)
+        member.acknowledge(await taken(member), 1)
+        await asyncio.sleep(0.2)
+    assert len(member._group.held[0].records) < records / 2
+    offsets = list(first.ids)
+    member.acknowledge(first, len(first.ids))
+    while len(offsets) < records:
+        offsets += (batch := await taken(member)).ids
+        member.acknowledge(batch, len(batch.ids))
+    assert offsets == list(range(records))
+
+
+@live
+async def test_publish_waits_in_order_when_the_queue_is_full(at: Kafka) -> None:
+    system = await at.system(config={"queue.buffering.max.messages": 5})
+    numbers = topic(at.name, int)
+    await system.publish(numbers, 0)
+    await asyncio.gather(*(system.publish(numbers, number) for number in range(1, 200)))
+    assert [int(it.value()) for it in await at.read(at.name)] == list(range(200))
+
+
+# ------------------------------------------------------------ bad input
+
+
+def test_arguments_are_checked_and_show_no_password() -> None:
+    assert repr(KafkaBroker("kafka://a;kafka://b:1, [::1]:2")) == "<KafkaBroker a,b:1,[::1]:2>"
+    wrong: list[tuple[Any, dict[str, Any], str]] = [
+        ("kafka://me:secret@host", {}, "belong into config="),
+        ("", {}, "servers must be host:port"),
+        (["a"], {}, "servers must be a string"),
+        ("a", {"config": "sasl.password=secret"}, "config a dict"),
+        ("a", {"start": "latest"}, "start"),
+        ("a", {"patience": 0}, "patience"),
+        ("a", {"creates": "no"}, "creates"),
+    ]
+    for servers, options, text in wrong:
+        with pytest.raises((TypeError, ValueError), match=text) as raised:
+            KafkaBroker(servers, **options)
+        assert "secret" not in str(raised.value)
+
+
+def test_a_simulation_is_refused() -> None:
+    async def body(_: ActorSystem) -> None:
+        async with ActorSystem(broker=KafkaBroker("localhost")):
+            pass
+
+    with pytest.raises(RuntimeError, match=r"in a simulation; write MemoryBroker\(encode=True\)"):
+        Simulated(0).run(body)
+
+
+@pytest.mark.slow
+def test_nothing_of_kafka_is_imported_without_it_and_one_line_says_what_to_install() -> None:
+    code = """if True:
+        import asyncio, os, sys, effactor.cli._topics
+        from effactor.stream_agents import App
+        async def main():
+            async with App("a"): pass
+        asyncio.run(main())
+        assert not [name for name in sys.modules if "kafka" in name]
+        sys.modules["confluent_kafka"], os.environ["EFFACTOR_BROKER"] = None, "kafka://a"
+        App("a")"""
+    said = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert said.stderr.endswith(
+        "KafkaBroker needs confluent-kafka: pip install 'effactor[kafka]'\n"
+    )
+
+
+@live
+async def test_without_a_server_the_start_fails_in_one_line(
+    at: Kafka, capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture
+) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        at.address = f"127.0.0.1:{closed.getsockname()[1]}"
+        with pytest.raises(ConnectionError, match=rf"^cannot connect: Kafka at {at.address} .*$"):
+            await at.system(patience=1)
+    with pytest.raises(ValueError, match=r"KafkaBroker: config: .*no\.such"):
+        await at.system(config={"no.such": 1})
+    assert (capfd.readouterr().err, lines(caplog)) == ("", [])
+
+
+@live
+async def test_wrong_credentials_fail_in_one_line_without_the_password(
+    at: Kafka, kafka_sasl: str, capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.DEBUG)
+    at.address = kafka_sasl
+    config = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "debug": "all"}
+    config |= {"sasl.username": USER, "sasl.password": PASSWORD}
+    await (await at.system(config=config)).publish(at.orders, Order("a", 1))
+    broker = at.broker(patience=3, config=config | {"sasl.password": PASSWORD + "!"})
+    with pytest.raises(PermissionError, match=rf"^.*{kafka_sasl} refuses the credentials.*$") as it:
+        await at.system(broker)
+    assert PASSWORD not in f"{it.value!r} {broker!r} {vars(broker)} {caplog.text}"
+    assert (capfd.readouterr().err, lines(caplog)) == ("", [])
+
+
+@live
+async def test_a_topic_that_may_not_be_created_is_named(at: Kafka) -> None:
+    system = await at.system(creates=False)
+    missing = f"has no topic '{at.name}'; create it, or write"
+    with pytest.raises(ValueError, match=missing):
+        await system.publish(at.orders, Order("a", 1))
+    with pytest.raises(ValueError, match=missing):
+        await take(system.messages(Subscription(at.orders, at.name)), 1)
+    await at.create(f"{at.name}.a")
+    with pytest.raises(ValueError, match=r"cannot create the topic .* collides"):  # says Kafka
+        await (await at.system()).publish(topic(f"{at.name}_a", int), 1)
+
+
+@live
+async def test_names_that_kafka_refuses_are_refused_at_once(at: Kafka) -> None:
+    system, odd = await at.system(), topic("a:b", int)
+    with pytest.raises(ValueError, match=r"letters, digits or any of \. _ -, got 'a:b'"):
+        await system.publish(odd, 1)
+    for wanted in (Subscription(odd), Subscription(odd, "group")):
+        with pytest.raises(ValueError, match="got 'a:b'"):
+            system.messages(wanted)
+    with pytest.raises(ValueError, match="not to a Prefix"):
+        system.messages(Subscription(Prefix("a")))
+
+
+@live
+async def test_a_record_that_is_too_large_fails_alone(at: Kafka) -> None:
+    await at.create(small := f"{at.name}-small", config={"max.message.bytes": "5000"})
+    too_large = rf"\d+ bytes.* the topic '{small}' takes 5000; raise its max.message.bytes"
+    with pytest.raises(Unencodable, match=too_large):
+        await (await at.system()).publish(topic(small, str), "x" * 5000)
+    await at.create(at.name)
+    at.write(b"1", b"5000", *[b"1000"] * 50)
+    app = App(at.name, broker=(broker := at.broker()))
+    sink = [app.topic(small, value_type="text")]
+
+    @app.agent(app.topic(at.name, value_type=int), sink=sink, tries=2, pause=spaced(0.01))
+    async def _(sizes: StreamT[int]) -> Any:
+        async for size in sizes:
+            yield "x" * size
+
+    await at.start(app)
+    assert [len(it.value()) for it in await at.read(small, 51)] == [1, *[1000] * 50]
+    (letter,) = await broker.dead_letters(at.name)
+    assert (letter.message.data, "max.message.bytes" in letter.reason) == (b"5000", True)
+
+
+@live
+async def test_an_offset_that_retention_has_removed_is_logged(
+    at: Kafka, caplog: pytest.LogCaptureFixture
+) -> None:
+    await at.create(at.name)
+    at.write(*(order("a", number) for number in range(5)))
+    group = Subscription(at.orders, at.name)
+    await take((first := await at.system()).messages(group), 2)
+    await first.shutdown()
+    await at.ask("delete_records", [kafka.TopicPartition(at.name, 0, 4)])
+    assert await take((await at.system()).messages(group), 1) == [Order("a", 4)]
+    (line,) = lines(caplog)
+    assert line.startswith("retention has removed records that were not read")
+    assert f"{at.name} [0]: offset reset (at offset 1" in line
+
+
+def test_threads_end_with_an_event_loop_whose_system_was_not_shut_down(at: Kafka) -> None:
+    async def body() -> None:
+        broker = at.broker()
+        broker.listen(at.orders)
+        await broker.publish(at.orders, Order("a", 1), None, None)
+        await taken(broker.join(Subscription(at.orders, at.name), lambda: None))
+
+    asyncio.run(body())
+    asyncio.run(until(lambda: not our_threads()))
+
+
+def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
+    start_kafka: Callable[[], KafkaNode], caplog: pytest.LogCaptureFixture
+) -> None:
+    node, seen = start_kafka(), list[int]()
+
+    async def body(at: Kafka) -> None:
+        app, totals = counting(at, at.broker(patience=3), seen)
+        await at.start(app)
+        patient, hasty = await at.system(patience=60), await at.system(patience=1)
+        await patient.publish(at.orders, Order("a", 1))
+        await at.read(f"{at.name}-out", 1)
+        received = hasty.messages(at.orders)
+        await hasty.publish(at.orders, Order("a", 2))
+        node.stop()
+        starting = asyncio.create_task(asyncio.to_thread(node.start))
+        await patient.publish(at.orders, Order("a", 3))
+        await starting
+        assert [it.value() for it in await at.read(f"{at.name}-out", 3)] == [b"1", b"2", b"3"]
+        assert (totals["a"], [it.amount for it in await take(received, 2)]) == (3, [2, 3])
+        assert any(f"Kafka at {at.address} is lost" in line for line in lines(caplog))
+        await patient.publish(at.orders, Order("a", 4))
+        await until(lambda: 4 in seen)  # which is not committed yet
+        node.stop()
+        ending = asyncio.gather(app.stop(), patient.shutdown())
+        with pytest.raises(ConnectionError, match=f"Kafka at {at.address} does not answer"):
+            await hasty.publish(at.orders, Order("a", 5))
+        await ending
+
+    at = Kafka(node.address)
+    with at.admin:
+        live(body)(at)
