@@ -27,6 +27,7 @@ LETTERS: Final = ".dead-letters"
 NONE: Final = Encoded("NoneType", b"null")
 """What a tombstone is read as."""
 
+_new: Final[Any] = tuple.__new__  # twice as quick as the constructor of a named tuple
 _KEY: Final = "effactor-key"
 _ENVELOPE: Final = "Faust-Ag-CorrelationId", "Faust-Ag-ReplyTo", "effactor-source"
 _GROUP, _ID, _REASON, _ITS_KEY = (
@@ -98,12 +99,12 @@ def read(record: Any, *, opens: bool) -> tuple[Any, Key | None]:
     value, key, headers = record.value(), record.key(), record.headers()
     if key is not None:
         key = key.decode(errors="surrogateescape")
-    if value is None or (opens and b"ReqRepRe" in value):
+    if value is None or (opens and value.find(b"ReqRepRe") >= 0):  # quicker than `in`
         return _read_all(value, key, headers or (), opens=opens)
     if not headers:
-        return Encoded("", value), key
+        return _new(Encoded, ("", value, ())), key
     if len(headers) == 1 and headers[0][0] == TYPE:
-        return Encoded(_text(headers[0][1]), value), key
+        return _new(Encoded, (_text(headers[0][1]), value, ())), key
     return _read_all(value, key, headers, opens=opens)
 
 
