@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 _URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
 SERVER: Final = (
-    click.Option(["--broker"], default="redis://localhost", help="Redis or kafka://.", **_URL),
+    click.Option(["--broker"], default="redis://localhost", help="Redis or Kafka.", **_URL),
     click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
 )
 _CHOICE: Final = (

@@ -10,9 +10,10 @@ from __future__ import annotations
 import asyncio
 import re
 from collections import defaultdict
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -25,6 +26,7 @@ from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisM
 from effactor.schedules import spaced
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Output
+from effactor_interpreters.brokers.kafka.reader import Reader
 from effactor_interpreters.brokers.redis.inbox import ProcessInbox
 
 if TYPE_CHECKING:
@@ -62,9 +64,9 @@ class Shop:
     def __post_init__(self) -> None:
         self.orders = topic(self.name, Order, key=lambda order: order.customer, partitions=3)
 
-    def group(self, of: Topic[Any] | None = None, **rules: Any) -> Subscription[Any]:
-        rules = {"group": f"{self.name}-billing", "tries": 3, "pause": spaced(0.01)} | rules
-        return Subscription(of or self.orders, **rules)
+    def group(self, **rules: Any) -> Subscription[Any]:
+        ours: dict[str, Any] = {"group": f"{self.name}-billing", "tries": 3, "pause": spaced(0.01)}
+        return Subscription(self.orders, **ours | rules)
 
     async def process(self) -> tuple[ActorSystem, Broker]:
         broker = self.connect()
@@ -101,6 +103,10 @@ class Shop:
             numbers[customer].append(number)
         return dict(numbers)
 
+    async def is_left(self, broker: Broker) -> None:
+        while (await broker.groups(self.name))[0].members:  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+
     async def handled(self, count: int) -> dict[str, list[int]]:
         await until(lambda: sum(map(len, self.numbers().values())) >= count)
         return self.numbers()
@@ -131,7 +137,7 @@ def run(request: pytest.FixtureRequest) -> Callable[[Callable[[Shop], Any]], Non
             at = VirtualTime(server) if server else RedisModel()
             connect = partial(RedisBroker, at, prefix=new_prefix(), patience=60)
         else:
-            connect = partial(lambda one: one, MemoryBroker(encode=name == "encoded"))
+            connect = repeat(MemoryBroker(encode=name == "encoded")).__next__
         async with AsyncExitStack() as stack:
             await scenario(Shop(connect, stack, new_name() if name == "kafka" else "orders"))
 
@@ -183,19 +189,21 @@ def test_messages_wait_for_a_group_whose_members_are_gone(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
         system, _ = await shop.process()
         await shop.send(system, 0)  # before the group exists
-        first, broker = await shop.process()
+        (first, _), (_, broker) = await shop.process(), await shop.process()
         await first.spawn(shop.clerk())
         await shop.send(first, 1)
         await shop.handled(5)
         await first.shutdown()
         await shop.send(system, 2, 3)
-        (group,) = await (broker := (await shop.process())[1]).groups(shop.name)
+        await shop.is_left(broker)
+        (group,) = await broker.groups(shop.name)
         assert (group.name, group.members, sum(group.behind)) == (shop.group().group, 0, 10)
         await system.spawn(shop.clerk())
         assert await shop.handled(15) == ALL
         with pytest.raises(ValueError, match="has members"):
             await broker.remove_group(shop.name, group.name)
         await system.shutdown()
+        await shop.is_left(broker)
         await broker.remove_group(shop.name, group.name)
         assert await broker.groups(shop.name) == []
         with pytest.raises(LookupError, match="has no group"):
@@ -277,19 +285,19 @@ def test_a_message_that_fails_each_time_is_kept_and_sent_again_to_its_group_alon
 
 def test_a_message_of_an_unknown_type_is_kept_and_stays_if_its_group_is_gone(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
-        (system, _), (other, tool) = await shop.process(), await shop.process()
+        (system, _), (_, tool) = await shop.process(), await shop.process()
         await system.spawn(shop.clerk())
         await system.publish(topic(shop.name, Refund, partitions=3), Refund(7), key="a")
         await shop.send(system, 1, customers="a")
         await shop.handled(1)
         await system.shutdown()
+        await shop.is_left(tool)
         (letter,) = await tool.dead_letters(shop.name)
         assert letter.message == Refund(7) or letter.message.data == b'{"number":7}'
         await tool.remove_group(shop.name, letter.group)
         with pytest.raises(LookupError, match="has no group"):
             await tool.resend(letter)
         assert await tool.dead_letters(shop.name) == [letter]
-        await other.shutdown()
 
     run(scenario)
 
@@ -324,8 +332,7 @@ def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: An
         await shop.send(system, 1, 2, 3, customers="a")
         for _ in range(3):
             await ref.join()
-            while (await broker.groups(shop.name))[0].members:  # noqa: ASYNC110
-                await asyncio.sleep(0.05)
+            await shop.is_left(broker)
             ref = await system.spawn(shop.clerk(work))
         await shop.handled(2)
         (letter,) = system.dead_letters
@@ -384,11 +391,11 @@ def test_a_loop_of_a_group_acknowledges_when_it_asks_for_the_next_message(run: A
 
 def test_a_compact_topic_keeps_the_last_message_of_each_key(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
-        stock: Topic[Order | None] = topic(shop.name, Order | None, compact=True)
+        stock: Topic[Any] = topic(shop.name, Order | None, compact=True)
         system, broker = await shop.process()
         received = system.messages(stock)
         for key, order in (("a", 1), ("b", 2), ("a", 3), ("b", None), ("c", 4), (7, 5)):
-            await system.publish(stock, order and Order(str(key), order), key=key)  # type: ignore[arg-type]
+            await system.publish(stock, order and Order(str(key), order), key=key)
         with pytest.raises(ValueError, match="compact, so each message needs a key: publish with"):
             await system.publish(stock, Order("d", 6))
         await system.shutdown()
@@ -412,7 +419,7 @@ async def taken(member: Member) -> Batch:
 
 def test_outputs_are_published_with_an_acknowledgement_or_not_at_all(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
-        (system, broker), results = await shop.process(), list[tuple[str, bool]]()
+        (system, broker), results = await shop.process(), dict[str, bool]()
         bills = topic(f"{shop.name}-bills", str)
         received = aiter(system.messages(bills))
         late = broker.join(shop.group(lease=0.5), lambda: None)
@@ -420,10 +427,10 @@ def test_outputs_are_published_with_an_acknowledgement_or_not_at_all(run: Any) -
         lost = await taken(late)
         member = broker.join(shop.group(), lambda: None)
         for who, batch, bill in ((late, lost, "late"), (member, await taken(member), "in time")):
-            done = partial(lambda *result: results.append(result), bill)
+            done = partial(results.__setitem__, bill)
             who.acknowledge(batch, 1, [Output(broker.prepare(bills, bill, None), done)])
         await until(lambda: len(results) == 2)
-        assert sorted(results) == [("in time", True), ("late", False)]
+        assert results == {"in time": True, "late": False}
         assert await anext(received) == "in time"
         late.leave()
         member.leave()
@@ -449,17 +456,18 @@ def test_a_temporary_group_begins_now_and_leaves_nothing(run: Any) -> None:
     run(scenario)
 
 
-class Changelog(list[Any]):
+class Changelog:
     """A listener that notes the keys that it receives."""
 
-    __hash__ = object.__hash__  # type: ignore[assignment]
+    def __init__(self) -> None:
+        self.keys: list[Any] = []
 
     def wants(self, name: str) -> bool:
         return name.endswith("-totals")
 
     def receive(self, name: str, message: Any, key: Any, sender: Any) -> None:
         if self.wants(name):
-            self.append(key)
+            self.keys.append(key)
 
     def lost(self, topic: str, message: Any, reason: str) -> None:
         raise AssertionError(reason)
@@ -479,10 +487,7 @@ def test_the_new_owner_of_a_partition_has_received_a_changelog_that_lags(
 
     lag = [0.0]
     lags(ProcessInbox, "receive")
-    with suppress(ModuleNotFoundError):  # `make test-versions` does not install confluent-kafka
-        from effactor_interpreters.brokers.kafka.reader import Reader
-
-        lags(Reader, "_deliver")
+    lags(Reader, "_deliver")
 
     async def scenario(shop: Shop) -> None:
         totals, heard = topic(f"{shop.name}-totals", int, compact=True), Changelog()
@@ -501,6 +506,6 @@ def test_the_new_owner_of_a_partition_has_received_a_changelog_that_lags(
         member = second.join(shop.group(), lambda: None)
         await taken(member)
         member.leave()
-        assert heard[-1] == "a"
+        assert heard.keys[-1] == "a"
 
     run(scenario)

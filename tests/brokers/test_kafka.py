@@ -221,7 +221,10 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
             if failures:
                 raise failures.pop()
 
-    monkeypatch.setattr(Cluster, "producer", lambda it, **f: Failing(it, **f) if f else make(it))
+    def producer(cluster: Cluster, **fixed: Any) -> Any:
+        return Failing(cluster, **fixed) if fixed else make(cluster)
+
+    monkeypatch.setattr(Cluster, "producer", producer)
     await at.create(at.name)
     at.write(*[order("a")] * 3)
     broker, seen = at.broker(), list[int]()
@@ -243,7 +246,7 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
 async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
     at: Kafka, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    session: Any = consumer_group._Session
+    session: Any = vars(consumer_group)["_Session"]
     transact, is_back, is_away = session._transact, threading.Event(), threading.Event()
 
     def late(*arguments: Any) -> None:
@@ -257,17 +260,17 @@ async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
     await at.create(at.name)
     at.write(order("a"))
     config = {"max.poll.interval.ms": 3000, "session.timeout.ms": 3000}
-    bills, results = topic(f"{at.name}-bills", str), list[tuple[str, bool]]()
+    bills, results = topic(f"{at.name}-bills", str), dict[str, bool]()
     for who, broker in (("away", at.broker(config=config)), ("next", at.broker())):
         await at.system(broker)
         member = broker.join(Subscription(at.orders, at.name), lambda: None)
-        done = partial(lambda *result: results.append(result), who)
+        done = partial(results.__setitem__, who)
         member.acknowledge(await taken(member), 1, [Output(broker.prepare(bills, who, None), done)])
         await until(is_away.is_set)
     await until(lambda: results)
     is_back.set()
     await until(lambda: len(results) == 2)
-    assert results == [("next", True), ("away", False)]
+    assert results == {"next": True, "away": False}
     assert [it.value() for it in await at.read(bills.name)] == [b"next"]
 
 
@@ -294,8 +297,9 @@ async def test_a_worker_that_joins_or_leaves_causes_no_duplicates(at: Kafka) -> 
 async def test_a_new_group_begins_at_the_oldest_record_and_is_a_group_of_kafka(at: Kafka) -> None:
     system = await at.system()
     await system.publish(at.orders, Order("a", 1))
-    assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("a", 1)]
-    assert len((await at.ask("describe_consumer_groups", [at.name])).members) == 1
+    async with system.messages(Subscription(at.orders, at.name)) as received:
+        assert await take(received, 1) == [Order("a", 1)]
+        assert len((await at.ask("describe_consumer_groups", [at.name])).members) == 1
 
 
 @live
@@ -331,17 +335,23 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(at: Kafk
 
 @live
 async def test_a_slow_handler_keeps_its_partition_from_other_processes(at: Kafka) -> None:
-    await at.create(at.name)
-    at.write(order("a"))
-    group, (slow, other) = Subscription(at.orders, at.name), (at.broker(patience=3), at.broker())
-    await at.system(slow)
-    await at.system(other)
-    member = slow.join(group, lambda: None)
-    batch = await taken(member)
-    await asyncio.sleep(4)  # longer than a session: the consumer is polled meanwhile
-    member.acknowledge(batch, 1)
-    while (await other.groups(at.name))[0].behind != (0,):  # noqa: ASYNC110
+    members: list[Member] = []
+    for broker in (at.broker(patience=3), at.broker(patience=3)):
+        await at.system(broker)
+        members.append(broker.join(Subscription(at.orders, at.name, lease=0.1), lambda: None))
+    while True:
+        group = await at.ask("describe_consumer_groups", [at.name])
+        if (group.state.name, len(group.members)) == ("STABLE", 2):
+            break
         await asyncio.sleep(0.05)
+    at.write(order("a"))
+    while not (holders := [(it, batch) for it in members if (batch := it.take())]):  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+    ((slow, first),) = holders
+    members.remove(slow)
+    await asyncio.sleep(4)  # longer than a lease, and than a session
+    assert members[0].take() is None
+    assert (await taken(slow)).lease == first.lease + 1
 
 
 # ------------------------------------------------------------ records
@@ -444,7 +454,7 @@ async def test_an_ask_has_fausts_form_and_its_topic_for_replies_is_deleted(at: K
     await inverts.cast(Order("a", 1))
     assert not replies()
     assert await inverts.ask(Order("a", 2)) == 0.5
-    with pytest.raises(Exception, match="ZeroDivisionError"):
+    with pytest.raises(Exception, match="division by zero"):
         await inverts.ask(Order("a", 0))
     ask = (await at.read(at.name))[1]
     assert json.loads(ask.value()) == {"customer": "a", "amount": 2}

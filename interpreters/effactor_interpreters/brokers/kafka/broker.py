@@ -116,9 +116,7 @@ class KafkaBroker(Broker):
         """Wait until Kafka has everything, and disconnect if no system needs it any more."""
         loop = asyncio.get_running_loop()
         if (here := self._connections.get(loop)) is not None:
-            await here.flush()
-            if not here.listeners and self._connections.get(loop) is here:
-                await self._connections.pop(loop).close()
+            await (here.flush() if here.listeners else self._connections.pop(loop).close())
 
     @override
     def publish(

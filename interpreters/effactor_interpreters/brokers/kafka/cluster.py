@@ -215,9 +215,9 @@ class Cluster:
         task.add_done_callback(self.turns.discard)
         return task
 
-    async def in_thread(self, function: Callable[[], None]) -> None:
+    async def in_thread(self, function: Callable[[], object]) -> None:
         """Call a function in a new thread. If this is cancelled, the function has to notice."""
-        done: Future[None] = Future()
+        done: Future[object] = Future()
 
         def run() -> None:
             try:
@@ -268,7 +268,7 @@ class Cluster:
 
     async def offsets(self, name: str, which: str = "latest") -> dict[int, int]:
         """Return the "earliest" offset of each partition, or its end, behind open transactions."""
-        what, spec = f"cannot look up the topic {name!r}", getattr(admin.OffsetSpec, which)()
+        what, spec = f"cannot look up the topic {name!r}", getattr(kafka_admin.OffsetSpec, which)()
         (found,) = await self.ask(what, "describe_topics", TopicCollection([name]))
         places = {TopicPartition(name, each.id): spec for each in found.partitions}
         offsets = await self.ask(what, "list_offsets", places)

@@ -67,7 +67,7 @@ class Connection:
         loop, producer, admins = self.cluster.loop, self._producer, self.cluster.admins
         while self._is_open and not loop.is_closed():
             admins[-1].poll(0)
-            if len(admins) > 2:  # the requests of the oldest have timed out
+            if admins[2:]:  # the requests of the oldest have timed out
                 admins.pop(0).__exit__(None, None, None)
             if producer.poll(TICK) and self._reports:
                 with suppress(RuntimeError):  # the loop is closed
@@ -87,8 +87,9 @@ class Connection:
     async def close(self) -> None:
         """End all tasks and threads. What Kafka has not stored by now fails."""
         try:
-            if [group.leave_all() for group in self._groups.values() if group.members]:
-                await self.flush()
+            for member in [it for group in self._groups.values() for it in group.members]:
+                member.leave()
+            await self.flush()
             await asyncio.gather(self._reader.close(), self.operations.reader.close())
         finally:
             self._is_open = False
@@ -196,19 +197,20 @@ class Connection:
                 del self._wanted[name]
                 self._reader.drop(name)
                 if temporary and self._is_open:
-                    cluster.in_turn(delete)
+                    _deleting = cluster.in_turn(delete)
 
         wanted.listeners += 1
         if wanted.listeners == 1:
             first = [cluster.in_turn(begin)]  # now, and not when the next task begins
-            cluster.spawn(cluster.insist(lambda: first.pop() if first else cluster.in_turn(begin)))
+            beginning = cluster.insist(lambda: first.pop() if first else cluster.in_turn(begin))
+            _task = cluster.spawn(beginning)
         return end
 
     def _receive(self, record: Any) -> None:
         name, sender = record.topic(), None
         if (wanted := self._wanted.get(name)) is None:
             return
-        origin = dict(record.headers() or ()).get(ORIGIN) or b""
+        origin = dict[str, Any](record.headers() or ()).get(ORIGIN) or b""
         if origin.startswith(self._id):
             if (origin, record.key()) not in wanted.unheard:
                 return

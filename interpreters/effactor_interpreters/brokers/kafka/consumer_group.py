@@ -127,11 +127,6 @@ class LocalGroup:
             self.task = self.cluster.spawn(self.cluster.insist(self._run, self._failed))
         return member
 
-    def leave_all(self) -> None:
-        """Let the consumer end."""
-        for member in list(self.members):
-            member.leave()
-
     def wake(self) -> None:
         """Let the members that wait look again."""
         waiting, self.waiting = self.waiting, {}

@@ -147,7 +147,7 @@ def letters_of(name: str) -> Topic[Any]:
 
 def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str) -> Record:
     """Return a record as a dead letter. Its key there is its place and its group."""
-    headers, value = dict(record.headers() or ()), record.value()
+    headers, value = dict[str, Any](record.headers() or ()), record.value()
     headers.pop(ORIGIN, None)
     if value is None:
         headers[TYPE], value, _ = NONE
@@ -159,7 +159,7 @@ def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str
 
 def read_letter(record: Any) -> StoredLetter | None:
     """Describe a record of a topic of dead letters; None if it is none."""
-    headers = dict(record.headers() or ())
+    headers = dict[str, Any](record.headers() or ())
     with suppress(KeyError, ValueError):
         name, reason, data = _text(headers[_ID]), _text(headers[_REASON]), headers[_ITS_KEY]
         topic, partition, _ = name.split("/")
