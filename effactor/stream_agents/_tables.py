@@ -322,10 +322,8 @@ class Tables:
     async def restore(self, system: System) -> None:
         """Read all tables from their changelogs, before the first event is handled."""
         broker = system.topics.broker
-        self._detach = [
-            broker.attach(self),
-            *(broker.listen(s.changelog) for s in self._stores.values()),
-        ]
+        changelogs = [store.changelog for store in self._stores.values()]
+        self._detach = [broker.attach(self), *map(broker.listen, changelogs)]
         for store in self._stores.values():
             await store.restore(system)
 

@@ -198,20 +198,19 @@ class Windowed(TimedStore):
 
     @override
     def put(self, key: Key, entry: Any) -> None:
-        old: Any = self.entries.get(key)
-        slot = str(key)
+        old, slot = self.entries.get(key), str(key)
         super().put(key, entry)
-        if (old is None) is (entry is None) or slot.startswith("open"):
+        if slot.startswith("open") or (old and entry and old.partition == entry.partition):
             return
         start = datetime.fromisoformat(slot[:32])
         text = int(slot[33:]) if slot[32] == "#" else slot[33:]
-        if entry is None:
+        if old is not None:
             _discard(self._by_start[old.partition], start, text)
             _discard(self._by_key, text, start)
-            return
-        self._by_start[entry.partition].setdefault(start, {})[text] = key
-        if start >= self._shown:
-            self._by_key.setdefault(text, {})[start] = key
+        if entry is not None:
+            self._by_start[entry.partition].setdefault(start, {})[text] = key
+            if start >= self._shown:
+                self._by_key.setdefault(text, {})[start] = key
 
     @override
     def settle(self, write: Write, *, is_stored: bool) -> None:
