@@ -33,7 +33,10 @@ class View(Record):
 
 
 def simulated(body: Callable[[], Awaitable[Any]]) -> Any:
-    run = simulate(body, max_steps=200_000)
+    async def scenario(_: object) -> Any:
+        return await body()
+
+    run = simulate(scenario, max_steps=200_000)
     if run.error is not None:
         raise run.error
     return run.value
