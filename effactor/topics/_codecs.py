@@ -364,6 +364,8 @@ class Codec:
         kind = typing.get_origin(kind) or kind
         if kind in self._functions:
             return self._functions[kind].decode(plain)
+        if issubclass(kind, datetime):  # what the name stands for in a simulation
+            return _msgspec().convert(plain, datetime)
         if not hasattr(kind, "model_validate_json"):
             raise TypeError(_needs_functions(kind))
         return kind.model_validate_json(_msgspec().json.encode(plain))
