@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Callable, Coroutine
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.stream_agents._streams import StreamT
     from effactor.streams._stream import Stream
-    from effactor_interpreters.runtime.system.system import System
 
 
 Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
@@ -68,15 +67,11 @@ class StreamAgent(Generic[V, R]):
         self.topic: Final = topic
         self.concurrency: Final = concurrency
         self.rules: Final = rules  # for its subscriptions
-        self.running: int = 0  # how many instances run in this process
         self.sinks: Final = [self._sink(sink) for sink in sinks]
         if not instances.yields(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
-        if concurrency > 1 and (step := instances.needs_order(function)):
-            hint = "write concurrency=1, and start more workers"
-            raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
-        topic.serve(instances.types_of(function))
+        topic.serve(*instances.types_of(function))
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:
         """Return the function that gives a sink what the agent yields."""
@@ -114,7 +109,7 @@ class StreamAgent(Generic[V, R]):
                 model.
             ValueError: If there is no such partition.
         """
-        return self._send(value, key, partition)
+        return self.topic.send(value=value, key=key, partition=partition)
 
     async def ask(
         self,
@@ -151,8 +146,9 @@ class StreamAgent(Generic[V, R]):
             MessageDropped: If the agent sends no reply, for example because it filters out the
                 event.
         """
+        request = Envelope(value, correlation_id or "", _name_of(reply_to))
         try:
-            return await self._ask(value, key, partition, reply_to, correlation_id, timeout)
+            return await self._ask(request, key, partition, timeout)
         except HandlerFailed as failed:
             raise failed.cause from failed.cause.__cause__
 
@@ -170,57 +166,33 @@ class StreamAgent(Generic[V, R]):
         """
         if reply_to is not None:
             value = Envelope(value, correlation_id or "", _name_of(reply_to))
-        await self._send(value, key, partition)
+        await self.cast(value, key=key, partition=partition)
 
-    async def _send(self, message: Any, key: object, partition: int | None) -> None:
-        value = message.value if type(message) is Envelope else message
-        key = self.topic.key_of(value, key, partition)
-        await send(self.topic.app.connected().system, self.topic.parts[0], message, key, partition)
+    def runs_nowhere(self) -> bool:
+        """Tell whether this is certain; a broker on a server does not know it at once.
 
-    def _publish(
-        self, system: System, message: Envelope, key: object, partition: int | None
-    ) -> Awaitable[None] | None:
-        """Send an ask at once, also inside an agent; return what `Broker.publish` does."""
-        topic = self.topic
-        if not self.running and self._runs_nowhere():  # the first is quick, for each event
-            why = "does not run in any worker; write await app.start()"
-            raise ActorStopped(self.name, message.value, why)
-        key = topic.key_of(message.value, key, partition)
-        # As `system.publish` does, in less time.
-        system.told += 1
-        return system.topics.broker.publish(topic.parts[0], message, key, None, partition)
-
-    def _runs_nowhere(self) -> bool:
-        """Tell whether this is certain; a broker on a server does not know it at once."""
+        :meta private:
+        """
         broker = self.topic.app.connected().system.topics.broker
-        return not self.running and broker.members(self.topic.name, self.group) == 0
-
-    def has_ended(self, why: str) -> None:
-        """Note that an instance has ended. If no other instance can reply, end all asks."""
-        if self._runs_nowhere():
-            self.topic.app.connected().replies.end(self.name, why)
+        return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
-        self,
-        value: V,
-        key: object,
-        partition: int | None,
-        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None,
-        correlation_id: str | None,
-        timeout: float | None,
+        self, request: Envelope, key: object, partition: int | None, timeout: float | None
     ) -> R:
         """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
         waiting_time("ask", timeout)
-        here = self.topic.app.connected()
-        publish = partial(self._publish, here.system, key=key, partition=partition)
-        seconds = self.topic.app.ask_timeout if timeout is None else timeout
-        name = None if reply_to is None else _name_of(reply_to)
-        reply = await here.replies.ask(self.name, value, publish, seconds, name, correlation_id)
+        topic, value, here = self.topic, request.value, self.topic.app.connected()
+        if self.runs_nowhere():
+            why = "does not run in any worker; write await app.start()"
+            raise ActorStopped(self.name, value, why)
+        place = topic.parts[0], topic.key_of(value, key, partition), partition
+        seconds = topic.app.ask_timeout if timeout is None else timeout
+        reply = await here.replies.ask(self.name, request, place, seconds)
         if reply.dropped:
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
             raise HandlerFailed(self.name, value, reply.error)
-        return here.system.topics.decode_with(self.topic.codec, reply.value)  # type: ignore[no-any-return]
+        return here.system.topics.decode(topic.codec, reply.value)  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ many events
 
@@ -254,7 +226,7 @@ class StreamAgent(Generic[V, R]):
         self, value: V, *, key: object = None, timeout: float | None = None
     ) -> Program[R, AskFailed]:
         """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
-        return free_call(self._ask, value, key, None, None, None, timeout).refine(AskFailed)
+        return free_call(self._ask, Envelope(value), key, None, timeout).refine(AskFailed)
 
     def free_map(self, values: Many[V]) -> Stream[R, AskFailed]:
         """Return the replies of `map` as a stream for programs."""
@@ -289,8 +261,10 @@ class StreamAgent(Generic[V, R]):
         return f"<agent {self.name}>"
 
 
-def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str) -> str:
-    """Return the name of the topic that replies go to."""
+def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
+    """Return the name of the topic that replies go to; "" for None."""
+    if target is None:
+        return ""
     if isinstance(target, StreamAgent):
         return target.topic.name
     if isinstance(target, AppTopic | Topic):

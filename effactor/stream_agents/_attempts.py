@@ -6,6 +6,7 @@ What follows a failure depends on the events that the function had taken and not
 - One: its sender gets the error. Without a sender it comes again, until it is a dead letter.
 - None: the function cannot start, perhaps for want of its database. It is called again for ever.
   Only errors of the broker use up the tries, because a member that it has ended never recovers.
+  `OutOfOrder` ends the agent at once.
 """
 
 from __future__ import annotations
@@ -29,6 +30,10 @@ _RETURNED: Final = "its function has returned"
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0
 """Seconds between the calls of a function that cannot start. They double from the first on."""
+
+
+class OutOfOrder(RuntimeError):
+    """An agent with concurrency does what needs events in order. Another try would not help."""
 
 
 @contextmanager
@@ -97,14 +102,15 @@ class Attempts:
         if self._failed_at != first:
             self._failed_at, self._tries, self._pause = first, intake.tries(), _FIRST_PAUSE / 2
         longest = intake.topic.app.connected().longest_pause
-        if events or error is intake.broken or longest != inf:  # a test is to end
+        is_final = isinstance(error, WrongTime | OutOfOrder)
+        if events or is_final or error is intake.broken or longest != inf:  # a test is to end
             what = f"handling {first}" if events else "its function"
             seconds = self._tries.failed(self.name, what, error)
         else:
             seconds = self._pause = min(2 * self._pause, _LONGEST_PAUSE)
             text = "%s: its function failed, and is called again in %g s: %s"
             log.warning(text, self.name, seconds, quoted(error), exc_info=error)
-        if seconds is not None and not isinstance(error, WrongTime):
+        if seconds is not None and not is_final:
             if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
                 events[0][0].again(*events[0][1:])
             intake.go_back()

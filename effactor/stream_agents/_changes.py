@@ -57,10 +57,7 @@ class Changes(Handling):
                 store.time_of(self)
 
     @override
-    def check(self) -> None:
-        self._prepared()
-
-    def _prepared(self) -> list[Any]:
+    def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
         prepare = self.intake.system.topics.broker.prepare
         return [
@@ -73,7 +70,7 @@ class Changes(Handling):
     def count(self) -> None:
         if self.is_over or (self.timings and not self.is_reporting and self._reporting()):
             return
-        outputs = self._prepared()
+        outputs = self.check()
         for _, write in outputs:
             write.store.send(write)
         self.outputs += outputs

@@ -6,6 +6,7 @@ starts knows this event, and not a later one, whose failure would discard what t
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from effactor.streams._stream import HANDLED
@@ -13,6 +14,9 @@ from effactor.topics._broker import Output
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop, TimerHandle
+    from collections.abc import Callable
+
     from effactor.stream_agents._intake import Intake
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.system.system import System
@@ -36,7 +40,7 @@ class Handling:
         """Whether it has failed together with others, so that it must not be put in a list."""
         return self.number <= self.intake.singly
 
-    def check(self) -> None:
+    def check(self) -> object:
         """Raise what `count` would raise now."""
 
     def count(self) -> None:
@@ -49,6 +53,37 @@ class Handling:
     def forget(self) -> None:
         """Let nothing of it take effect."""
         self.is_over = True
+
+
+@dataclass(eq=False, repr=False)
+class Listed:
+    """The list of events that an intake collects for `stream.batch`."""
+
+    loop: AbstractEventLoop
+    wake: Callable[[], None]
+    items: list[Any] = field(default_factory=list[Any])
+    size: int = 0  # of a full list; 0 if the loop over the events takes no lists
+    last: Any = None  # the event of which the last item was made
+    hurries: bool = False  # whether the list is due as it is
+    _timer: TimerHandle | None = None
+
+    def add(self, item: Any, within: float | None) -> bool:
+        """Add an item; return whether the list is full. It is due *within* seconds of its first."""
+        if within is not None and not self.items:
+            self._timer = self.loop.call_later(within, self._hurry)
+        self.items.append(item)
+        return len(self.items) == self.size
+
+    def _hurry(self) -> None:
+        self.hurries = True
+        self.wake()
+
+    def end(self, *, hurries: bool) -> list[Any]:
+        """Return the list, and begin the next one."""
+        if self._timer is not None:
+            self._timer.cancel()
+        made, self.items, self.hurries = self.items, [], hurries
+        return made
 
 
 def agents_event() -> Handling | None:

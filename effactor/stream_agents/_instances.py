@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import ast
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator
 from contextlib import aclosing
 from functools import partial
-from textwrap import dedent
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_origin, get_type_hints
 
@@ -18,7 +16,6 @@ from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._handling import agents_event
 from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._streams import StreamT
-from effactor.stream_agents._tables import Table, WindowedTable
 
 if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
@@ -64,35 +61,6 @@ def types_of(function: Any) -> list[Any]:
     return found
 
 
-def needs_order(function: Any) -> str | None:
-    """Return what the code of a function does for which events must come in order, if it shows."""
-    try:
-        definition = ast.parse(dedent(inspect.getsource(function)))
-        known = inspect.getclosurevars(function)
-        stream = next(iter(inspect.signature(function).parameters))
-    except (OSError, SyntaxError, TypeError, ValueError):
-        return None
-    for node in ast.walk(definition):
-        if isinstance(node, ast.Attribute) and node.attr in {"group_by", "through"}:
-            if _root(node) == stream:
-                return node.attr
-        elif isinstance(node, ast.Subscript) and not isinstance(node.ctx, ast.Load):
-            name = _root(node)
-            changed = known.nonlocals.get(name, known.globals.get(name))
-            if isinstance(changed, Table | WindowedTable):
-                return f"a change of {changed!r}"
-    return None
-
-
-def _root(node: Any) -> str:
-    """Return the name with which an expression such as `stream.map(f).through` begins."""
-    while not isinstance(node, ast.Name):
-        node = getattr(node, "value", None) or getattr(node, "func", None)
-        if node is None:
-            return ""
-    return node.id
-
-
 @final
 class Instance:
     """One of the calls of an agent's function that run at the same time."""
@@ -111,15 +79,13 @@ class Instance:
 
     async def run(self) -> None:
         """Call the function until it returns, and after each failure again."""
-        agent, attempts = self.agent, Attempts(self.agent.name, self._read, self._call)
-        agent.running += 1
+        attempts = Attempts(self.agent.name, self._read, self._call)
         try:
             await attempts.run()
         finally:
-            agent.running -= 1
             self._first.leave()
-            if attempts.why:
-                agent.has_ended(attempts.why)
+            if attempts.why and self.agent.runs_nowhere():
+                self.agent.topic.app.connected().replies.end(self.agent.name, attempts.why)
 
     async def _call(self) -> None:
         """Call the function once."""
@@ -140,8 +106,7 @@ class Instance:
 
     async def _yielded(self, value: Any) -> None:
         intake, event = self._read(), agents_event()
-        is_asked = event is not None and event.number in intake.asks.waiting
-        if event is not None and is_asked:
+        if event is not None and event.number in intake.asks.waiting:
             event.check()  # a reply cannot be taken back
         for sink in self.agent.sinks:
             made = sink(value)

@@ -35,74 +35,27 @@ What was rejected:
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from uuid import uuid4
 
 from effactor._quoting import quoted
-from effactor.errors import Undecodable, Unencodable
+from effactor.errors import Undecodable
 from effactor.stream_agents._changes import Changes, last_entries
 from effactor.stream_agents._clocks import TICK, UNKNOWN, keep_time
-from effactor.stream_agents._handling import Handling, agents_event
+from effactor.stream_agents._handling import Handling, Listed, agents_event
+from effactor.stream_agents._replies import Asks
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
-    from asyncio import Future, Task, TimerHandle
+    from asyncio import Future
     from collections.abc import Awaitable, Iterator, Mapping
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch, Output
     from effactor.topics._topic import Key
-
-
-@final
-class Asks:
-    """The asks among the events that an intake has taken, until each has its one reply.
-
-    They are called by the numbers of their events, which begin with 1.
-    """
-
-    def __init__(self, topic: AppTopic[Any]) -> None:
-        """Begin without asks; the *topic* knows how replies travel."""
-        self._topic = topic
-        self.waiting: Final[dict[int, Envelope]] = {}
-        self.hint: str = ""  # what to do against asks without replies, once something was yielded
-
-    async def reply(self, number: int, value: Any) -> None:
-        """Reply to the ask of an event, if it waits.
-
-        Raises:
-            Unencodable: If the value cannot travel. The ask still waits, and gets this error.
-        """
-        ask = self.waiting.pop(number, None)
-        if ask is None:
-            return
-        try:
-            waits = self._send(ask, Envelope(value))
-            if waits is not None:
-                await waits
-        except Unencodable:
-            self.waiting[number] = ask
-            raise
-
-    def drop(self, number: int, reason: str) -> None:
-        """Tell the sender of an event why there is no reply, if there is none."""
-        ask = self.waiting.pop(number, None)
-        if ask is not None:
-            self._send(ask, Envelope(None, dropped=reason))
-
-    def fail(self, error: Exception) -> None:
-        """Send an error to all waiting senders."""
-        for number in list(self.waiting):
-            self._send(self.waiting.pop(number), Envelope(None, error=error))
-
-    def _send(self, ask: Envelope, reply: Envelope) -> Task[None] | None:
-        reply = replace(reply, correlation_id=ask.correlation_id)
-        topic = self._topic
-        return topic.app.connected().replies.send(ask.reply_to, reply, topic.parts[0].codec)
 
 
 _QUICK: Final = 0.1
@@ -159,7 +112,6 @@ class Intake:
         self.next: Intake | None = None  # which takes what is sent on from here
         self.previous: Intake | None = None  # which sends events on to this one
         self.is_kept: bool = kept
-        self._ends = group is None
         self._has_tables = bool(topic.app.tables)
         self.event: Handling | None = None  # the one that was taken last
         self.sources: int = UNKNOWN if group and topic.topics[1:] else 1  # of each partition
@@ -174,12 +126,8 @@ class Intake:
         self._open: deque[Taken] = deque()
         self._reading: Taken | None = None
         self.singly: int = 0  # up to this number, events have failed together, and now come alone
-        self.listed: list[Any] = []  # the list that is collected
-        self._size = 0  # of lists; 0 if the loop takes no lists
-        self._message: Any = None  # the last event of a list
+        self.listed: Final = Listed(self.system.loop, self._wake)
         self._aside: list[Taken] = []
-        self._timer: TimerHandle | None = None
-        self._hurries = False  # whether the list is due as it is
         self.broken: Exception | None = None  # the last error of the broker
         self._waiter: Future[Iterator[Any] | None] | None = None
         self._lease = lease = topic.app.lease
@@ -188,7 +136,7 @@ class Intake:
         self.system.topics.loops[self] = None
         shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [
-            self.system.topics.join(each, self._wake, temporary=self._ends, shared=shared)
+            self.system.topics.join(each, self._wake, temporary=group is None, shared=shared)
             for each in subscriptions
         ]
         if group and concurrency == 1 and (stores := topic.app.tables.timed):
@@ -229,7 +177,7 @@ class Intake:
                 return taken
         while True:
             for each in self._aside:
-                if not self.listed or each.place == self._open[-1].place:
+                if not self.listed.items or each.place == self._open[-1].place:
                     self._aside = [other for other in self._aside if other is not each]
                     self._since, end = self._clock(), self.taken + len(each.batch.messages)
                     self._open.append(Taken(each.member, each.batch, self.taken, end))
@@ -241,7 +189,7 @@ class Intake:
         """Get a batch from the broker, and set it aside; return whether there was one."""
         for turn, member in enumerate(self._members, 1):
             try:
-                batch = member.take(ahead=True, pauses=not (self.is_kept or self._ends))
+                batch = member.take(ahead=True, pauses=bool(self.shared) and not self.is_kept)
             except Exception as error:
                 self.broken = error
                 raise
@@ -268,8 +216,8 @@ class Intake:
             (message,) = opened
             if tries and self.taken == start + 1 and self._is_given_up(reading, message):
                 continue
-            if self._size:
-                self._message = message
+            if self.listed.size:
+                self.listed.last = message
             else:
                 self._begin(message, reading.member, reading.batch, self.taken - 1 - start)
             yield message
@@ -315,7 +263,7 @@ class Intake:
         try:
             return (self.system.topics.decode(member.rules.topics, message.value),)
         except Undecodable as error:
-            self.asks.drop(self.taken, str(error))
+            self.asks.refuse(self.taken, str(error))
             member.give_up(batch, number, message.value, name, str(error), UNDECODABLE)
             return ()
 
@@ -325,7 +273,7 @@ class Intake:
         if not reading.member.is_given_up(batch, message):
             return False
         reason = f"{batch.tries} workers received the event, and none of them handled it"
-        self.asks.drop(self.taken, reason)
+        self.asks.refuse(self.taken, reason)
         self.skip()
         # The next event may take longer than the lease, and this one come again.
         self.acknowledge(self.handled, at_once=True)
@@ -336,40 +284,27 @@ class Intake:
     def lists(self, items: Iterator[Any], *, size: int, within: float | None) -> Iterator[Any]:
         """Add the items that are there to the list, and yield it whenever it is due."""
         while True:
-            self._size = size
+            self.listed.size = size
             for item in items:
-                if within is not None and not self.listed:
-                    self._timer = self.system.loop.call_later(within, self._hurry)
-                self.listed.append(item)
-                if len(self.listed) == size or self.taken <= self.singly:
+                if self.listed.add(item, within) or self.taken <= self.singly:
                     break
             else:
                 if self._has_more() or not self._is_due():
                     return
-            made, last = self._end_list(), self.unhandled()[-1]
-            self._begin(self._message, *last)
-            yield made
+            self._begin(self.listed.last, *self.unhandled()[-1])
+            yield self.listed.end(hurries=bool(self._aside))
 
     def _is_due(self) -> bool:
-        if not self.listed:
+        listed = self.listed
+        if not listed.items:
             return False
-        waiting = len(self.listed) + sum(len(each.batch.messages) for each in self._aside)
-        return self._hurries or self._is_ending or waiting >= self._size
-
-    def _hurry(self) -> None:
-        self._hurries = True
-        self._wake()
-
-    def _end_list(self) -> list[Any]:
-        if self._timer is not None:
-            self._timer.cancel()
-        made, self.listed, self._hurries = self.listed, [], bool(self._aside)
-        return made
+        waiting = len(listed.items) + sum(len(each.batch.messages) for each in self._aside)
+        return listed.hurries or self._is_ending or waiting >= listed.size
 
     def reopened(self) -> Intake:
         """Serve a new loop, which may take no lists."""
-        self._size = 0
-        if self.listed:
+        self.listed.size = 0
+        if self.listed.items:
             self.go_back()
         return self
 
@@ -392,7 +327,7 @@ class Intake:
                 self._outputs += ((event.number, output) for output in event.outputs)
         if self.asks.waiting:
             for number in range(self.handled + 1, handled + 1):
-                self.asks.drop(number, f"the agent sent no reply{self.asks.hint}")
+                self.asks.refuse(number, f"the agent sent no reply{self.asks.hint}")
         now = self._clock()
         if handled > self.handled:
             if now > self._since + self._lease:
@@ -441,12 +376,12 @@ class Intake:
             if last < end:  # another member gets the others, and all that follow them
                 self._aside = [each for each in self._aside if each.place != current.place]
                 self._open = deque(each for each in self._open if each.place != current.place)
-                if self.listed:
+                if self.listed.items:
                     self.go_back()
 
     def skip(self) -> None:
         """Skip the last event. Its sender gets no reply."""
-        self.asks.drop(self.taken, "the agent filtered out the event")
+        self.asks.refuse(self.taken, "the agent filtered out the event")
         if self.handled == self.taken - 1:
             self.acknowledge(self.taken)
 
@@ -454,11 +389,12 @@ class Intake:
         """Forget and fail the events that are not handled; return whether all were asks."""
         self._forget()
         everybody = len(self.asks.waiting) == self.taken - self.handled
-        self.asks.fail(error)
+        for number in list(self.asks.waiting):
+            self.asks.refuse(number, error=error)
         return everybody
 
     def _forget(self) -> None:
-        self._end_list()
+        self.listed.end(hurries=bool(self._aside))
         self._finishing = 0
         while self._events:
             self._events.popleft().forget()
@@ -491,7 +427,7 @@ class Intake:
     def end(self) -> None:
         """Let the loop over the events end. Events of this worker alone come first."""
         self._is_ending = True
-        self.is_over = self.is_over or not self._ends
+        self.is_over = self.is_over or self.shared is not None
         for member in self._members:
             member.end()
         self._wake()

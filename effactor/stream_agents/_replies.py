@@ -17,7 +17,7 @@ import json
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 from uuid import uuid4
 
 from effactor._quoting import error_text, quoted
@@ -30,8 +30,11 @@ if TYPE_CHECKING:
     from asyncio import Future, Task
     from collections.abc import Awaitable, Callable
 
+    from effactor.stream_agents._topics import AppTopic
     from effactor_interpreters.runtime.system.system import System
 
+
+Place: TypeAlias = tuple[Topic[Any], Key | None, int | None]
 
 _HINT: Final = "declare the type of the events with app.topic(..., value_type=...)"
 _REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"
@@ -90,31 +93,23 @@ class Replies:
         self._broker = system.topics.broker
         self._detach = [self._broker.attach(self)]
 
-    async def ask(
-        self,
-        agent: str,
-        value: Any,
-        send: Callable[[Envelope], Awaitable[None] | None],
-        timeout: float,
-        reply_to: str | None,
-        correlation_id: str | None,
-    ) -> Envelope:
-        """Send an event, and wait for the reply.
+    async def ask(self, agent: str, request: Envelope, place: Place, timeout: float) -> Envelope:
+        """Send an event at once, also inside an agent, and wait for the reply.
 
         Args:
             agent: Name of the agent, for errors.
-            value: The event.
-            send: Sends the event in its envelope, as `Broker.publish` does.
+            request: The event. Without `reply_to`, the reply comes on the topic of this process.
+                Without a `correlation_id`, it gets a new one.
+            place: The topic, the key and the partition of the event.
             timeout: Seconds to wait.
-            reply_to: Name of the topic on which the reply comes; None for that of this process.
-            correlation_id: What the reply repeats; None for a new id.
 
         Raises:
             AskTimeout: If no reply comes in time.
             ActorStopped: If the app stops first.
             ValueError: If another ask waits with the same id.
         """
-        name, number = reply_to or self._own, correlation_id or uuid4().hex
+        (topic, key, partition), value = place, request.value
+        name, number = request.reply_to or self._own, request.correlation_id or uuid4().hex
         if number in self._waiting:
             what = f"another ask already waits with {quoted(number)}"
             raise ValueError(f"ask: correlation_id must be unique, but {what}")
@@ -129,7 +124,8 @@ class Replies:
             self._listened.add(name)
         timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
         try:
-            waits = send(Envelope(value, number, name))
+            self._system.told += 1
+            waits = self._broker.publish(topic, Envelope(value, number, name), key, None, partition)
             if waits is not None:
                 sent = self._await(waits, partial(_fail, future))  # while the timeout counts
                 # If it were stored after its end, the next event of its key could overtake it.
@@ -221,6 +217,42 @@ class Replies:
 
     def lost(self, topic: str, message: Any, reason: str) -> None:
         """Nothing is kept here for consumer groups."""
+
+
+@final
+class Asks:
+    """The asks among the events that an intake has taken, until each has its one reply.
+
+    They are called by the numbers of their events, which begin with 1.
+    """
+
+    def __init__(self, topic: AppTopic[Any]) -> None:
+        """Begin without asks; the *topic* knows how replies travel."""
+        self._topic = topic
+        self.waiting: Final[dict[int, Envelope]] = {}
+        self.hint: str = ""  # what to do against asks without replies, once something was yielded
+
+    async def reply(self, number: int, value: Any) -> None:
+        """Reply to the ask of an event, if it waits.
+
+        Raises:
+            Unencodable: If the value cannot travel. The ask still waits, and gets this error.
+        """
+        if ask := self.waiting.pop(number, None):
+            try:
+                if waits := self._send(ask.reply_to, Envelope(value, ask.correlation_id)):
+                    await waits
+            except Unencodable:
+                self.waiting[number] = ask
+                raise
+
+    def refuse(self, number: int, reason: str = "", error: Exception | None = None) -> None:
+        """Tell the sender of an event, if it waits, the *reason* for no reply, or an *error*."""
+        if ask := self.waiting.pop(number, None):
+            self._send(ask.reply_to, Envelope(None, ask.correlation_id, "", error, reason))
+
+    def _send(self, name: str, reply: Envelope) -> Task[None] | None:
+        return self._topic.app.connected().replies.send(name, reply, self._topic.parts[0].codec)
 
 
 def _built_in(error: Exception) -> Exception:

@@ -269,7 +269,8 @@ class Store:
         if changes.intake.concurrency > 1:
             raise RuntimeError(
                 f"{self.where}: an agent with concurrency={changes.intake.concurrency} can only "
-                "read tables, because it handles events out of order"
+                "read tables, because it handles events out of order; write concurrency=1, and "
+                "start more workers"
             )
         if not changes.is_alone:
             raise RuntimeError(

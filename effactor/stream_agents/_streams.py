@@ -12,7 +12,7 @@ from typing_extensions import TypeVar, override
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
-from effactor.stream_agents._attempts import Attempts
+from effactor.stream_agents._attempts import Attempts, OutOfOrder
 from effactor.stream_agents._clocks import UNKNOWN
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
@@ -211,7 +211,7 @@ class StreamT(Stream[V_co]):
                 opened[0].leave()
 
         def taken() -> Callable[[], object]:
-            if not opened or opened[0].listed:
+            if not opened or opened[0].listed.items:
                 return unacknowledged()
             return partial(opened[0].acknowledge, opened[0].taken)
 
@@ -243,7 +243,7 @@ class StreamT(Stream[V_co]):
                 function.
 
         Raises:
-            RuntimeError: If the agent handles several events at the same time.
+            RuntimeError: If the agent handles several events at the same time. It ends for good.
             ValueError: If *key* is a lambda and *name* is missing.
         """
         function = part_of("group_by", "key", key)
@@ -257,14 +257,14 @@ class StreamT(Stream[V_co]):
         target = source.app.topic(
             f"{intake.group}.by-{called}", value_type=kind, partitions=partitions
         )
-        target.codec = source.codec
+        target.serve(source.codec)
         return self._through("group_by", intake, target, function)
 
     def through(self, topic: AppTopic[V_co]) -> StreamT[V_co]:
         """Send the events to another topic, and continue with the events of that topic.
 
         Raises:
-            RuntimeError: If the agent handles several events at the same time.
+            RuntimeError: If the agent handles several events at the same time. It ends for good.
         """
         return self._through("through", self._open(), topic, None)
 
@@ -272,9 +272,9 @@ class StreamT(Stream[V_co]):
         self, where: str, intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
     ) -> StreamT[Any]:
         if intake.concurrency > 1:
-            raise RuntimeError(
+            raise OutOfOrder(
                 f"{where}: {intake.group} handles {intake.concurrency} events at once, out of "
-                "order; only an agent with concurrency=1 can send its events to another topic"
+                "order; write concurrency=1, and start more workers"
             )
         following = intake.next
         if following is None:

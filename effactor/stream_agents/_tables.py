@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 V = TypeVar("V")
 W = TypeVar("W")
+D = TypeVar("D", default=Any)
 
 
 def _changes(store: Store) -> Changes:
@@ -227,18 +228,14 @@ class Tables:
 
     @overload
     def table(
-        self, name: str, *, expires: float | None = None, type: Any = None, key_type: Any = None
-    ) -> Table[Any]: ...
-    @overload
-    def table(
         self,
         name: str,
         *,
-        default: Callable[[], V],
+        default: Callable[[], D] | None = None,
         expires: float | None = None,
         type: Any = None,
         key_type: Any = None,
-    ) -> Table[V]: ...
+    ) -> Table[D]: ...
     @overload
     def table(
         self,

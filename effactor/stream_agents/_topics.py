@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields, replace
-from functools import cached_property
 from inspect import get_annotations
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 
@@ -20,8 +19,6 @@ from effactor.topics._codecs import Codec, Envelope
 from effactor.topics._topic import Key, Topic, topic
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor.stream_agents._app import App
 
 V = TypeVar("V")
@@ -74,6 +71,7 @@ class AppTopic(Generic[V]):
         app: The app.
         topics: Names of the topics.
         plain: The first topic as a `Topic`, without the envelopes of the app.
+        parts: The topics as `Topic` objects, for code that uses `effactor.topics`.
         codec: Encodes and decodes the values.
     """
 
@@ -102,28 +100,23 @@ class AppTopic(Generic[V]):
         self.plain: Final[Topic[Any]] = topic(names[0], kind, codec=self.codec)
         accepted = object if kind is object else kind | Envelope
         number = 1 if partitions is None else whole_number(where, "partitions", partitions)
-        self._defined = [
+        self.parts: tuple[Topic[Any], ...] = tuple(
             topic(name, accepted, partitions=number, codec=self.codec) for name in names
-        ]
+        )
+        self.serve()
         self._key_type = key_type
         self._where = f"topic {names[0]!r}"
-
-    @cached_property
-    def parts(self) -> tuple[Topic[Any], ...]:
-        """The topics as `Topic` objects, for code that uses `effactor.topics`."""
-        codec = enveloping(self.codec)
-        return tuple(replace(each, codec=codec, external=True) for each in self._defined)
 
     @property
     def name(self) -> str:
         """Name of the first topic, to which messages are sent."""
         return self.topics[0]
 
-    def serve(self, types: Iterable[Any]) -> None:
+    def serve(self, *types: Any) -> None:
         """Learn the types that an agent of the topic declares for its events and replies."""
-        for each in types:
-            self.codec = self.codec.with_(each)
-        vars(self).pop("parts", None)  # which somebody may have used before
+        self.codec = Codec(*types, self.codec)  # whose names and functions come last, and count
+        codec = enveloping(self.codec)
+        self.parts = tuple(replace(each, codec=codec, external=True) for each in self.parts)
 
     def key_of(self, value: Any, key: object, partition: int | None = None) -> Key | None:
         """Check a message, its key and its partition, and return the key."""
@@ -157,7 +150,7 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition. In memory and on Redis, it must also be one
                 of those that `app.topic` declares.
         """
-        key = self.key_of(value, key, partition)
+        key = self.key_of(value.value if type(value) is Envelope else value, key, partition)
         await send(self.app.connected().system, self.parts[0], value, key, partition)
 
     def stream(self, *, group: str | None = None) -> StreamT[V]:

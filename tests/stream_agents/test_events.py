@@ -611,33 +611,22 @@ def test_each_event_of_a_batch_can_have_its_reply(world: World) -> None:
     assert world.run(body) == [(2, "a"), (4, "b"), (6, "c")]
 
 
-def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
-    """That is an error when the agent is defined, or, if nothing shows it there, at the call."""
-    app = App("many")
-    with pytest.raises(ValueError, match=r"group_by.*concurrency=1"):
-
-        @app.agent(concurrency=2)
-        async def visible(stream: StreamT[Transfer]) -> None:
-            async for _ in stream.filter(bool).group_by(Transfer.account):
-                pass
-
+def test_an_agent_with_concurrency_that_sends_events_on_ends_for_good(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app = App("many")
 
-        @app.agent(concurrency=2, name="hidden")
-        async def hidden(stream: StreamT[int]) -> AsyncIterator[int]:
-            async for value in stream:
-                yield value
-                same = stream
-                same.through(app.topic("other"))
+        @app.agent(concurrency=2, name="groups")
+        async def groups(stream: StreamT[Transfer]) -> None:
+            async for _ in stream.group_by(Transfer.account):
+                pass
 
+        reported: list[dict[str, Any]] = []
+        asyncio.get_running_loop().set_exception_handler(lambda _, it: reported.append(it))
         async with app:
-            assert await hidden.ask(1) == 1
-            await until(lambda: app.connected().system.dead_letters)
-            return [letter.reason for letter in app.connected().system.dead_letters]
+            await until(lambda: len(reported) == 2)
+            return str(app.connected().ended)
 
-    (reason,) = world.run(body)
-    assert "through: many-hidden handles 2 events at once" in reason
+    assert "group_by: many-groups handles 2 events at once" in world.run(body)
 
 
 def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:

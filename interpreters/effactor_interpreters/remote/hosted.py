@@ -166,7 +166,7 @@ class HostedActors:
     def _decode(self, cell: Cell, encoded: Encoded) -> Any:
         try:
             codec = codec_of(cell.behavior.message_types, self._codec)
-            return cell.system.topics.decode_with(codec, encoded)
+            return cell.system.topics.decode(codec, encoded)
         except Undecodable as error:
             raise Undecodable(*encoded[:2], f"{error.reason}; {_DECLARE}") from None
 

@@ -112,7 +112,7 @@ class PendingRequests:
 
     def _take(self, request: Request, kind: bytes, data: bytes) -> None:
         message, envelope, codec = request.message, request.envelope, self._codec
-        read = envelope and envelope.cell.system.topics.decode_with
+        read = envelope and envelope.cell.system.topics.decode
         del self.requests[request.number]
         try:
             if kind == b"refused":

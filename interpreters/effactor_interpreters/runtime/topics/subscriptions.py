@@ -181,12 +181,9 @@ class Subscriptions:
                 if subscription.undecodable == "stop":
                     self.unsubscribe(subscription, subscriber)
 
-    def decode(self, topic: Topic[Any] | None, encoded: Encoded) -> Any:
-        """Decode a message of a topic; without one, only Python's own types can be decoded."""
-        return _BUILTINS.decode(encoded) if topic is None else self.decode_with(topic, encoded)
-
-    def decode_with(self, codec: Codec | Topic[Any], encoded: Encoded) -> Any:
-        """Decode a message whose class may be among the system's `renames`."""
+    def decode(self, codec: Codec | Topic[Any] | None, encoded: Encoded) -> Any:
+        """Decode a message whose class may be among the `renames`; None is for Python's types."""
+        codec = codec or _BUILTINS
         if self.system.renames:
             known = codec if isinstance(codec, Codec) else codec.codec
             encoded = renamed(known, encoded, self.system.values.renames)
