@@ -103,41 +103,50 @@ class Intake:
         self.group: Final = group or f"{topic.app.id}-{uuid4().hex}"
         self.shared: Final = group  # None if the group is temporary
         self.concurrency: Final = concurrency
+        self.rules: Final = rules
+        self.is_kept: bool = kept
         self.system: Final = topic.app.connected().system
-        self.is_over: bool = False
-        self._is_ending = False
-        self.taken: int = 0  # how many events have been taken
-        self.handled: int = 0  # how many of them have been handled
-        self.asks: Final = Asks(topic)
+        self._clock, self._lease = self.system.time, topic.app.lease
+        self._has_tables = bool(topic.app.tables)
+
+        # The stages of `group_by` and `through`.
         self.next: Intake | None = None  # which takes what is sent on from here
         self.previous: Intake | None = None  # which sends events on to this one
-        self.is_kept: bool = kept
-        self._has_tables = bool(topic.app.tables)
-        self.event: Handling | None = None  # the one that was taken last
         self.sources: int = UNKNOWN if group and topic.topics[1:] else 1  # of each partition
         self.source: str = ""  # the partitions through which the last event has come, before these
-        self._finishing = 0  # how many events are handled once the first of them is finished
+
+        # Taking events.
+        self.taken: int = 0  # how many events have been taken
+        self.event: Handling | None = None  # the one that was taken last
+        self.listed: Final = Listed(self.system.loop, self._wake)
+        self._aside: list[Taken] = []  # batches whose events have no numbers yet
+        self._open: deque[Taken] = deque()  # the others, until they are acknowledged
+        self._reading: Taken | None = None
+        self._waiter: Future[Iterator[Any] | None] | None = None
+
+        # Handling and acknowledging them.
+        self.handled: int = 0  # how many events have been handled
+        self.asks: Final = Asks(topic)
         self._events: deque[Handling] = deque()  # those that are not handled
-        # What is to be published when events are acknowledged, each with the event's number.
-        self._outputs: list[tuple[int, Output]] = []
-        self._clock = self.system.time
+        self._finishing = 0  # how many events are handled once the first of them is finished
+        self._outputs: list[tuple[int, Output]] = []  # to be published, with their events' numbers
         self._due = 0.0  # when to acknowledge what has been handled
         self._since = 0.0  # when the event began that is handled
-        self._open: deque[Taken] = deque()
-        self._reading: Taken | None = None
+
+        # Failures, and the end.
         self.singly: int = 0  # up to this number, events have failed together, and now come alone
-        self.listed: Final = Listed(self.system.loop, self._wake)
-        self._aside: list[Taken] = []
         self.broken: Exception | None = None  # the last error of the broker
-        self._waiter: Future[Iterator[Any] | None] | None = None
-        self._lease = lease = topic.app.lease
-        self.rules: Final = rules
-        subscriptions = [Subscription(e, self.group, lease=lease, **rules) for e in topic.parts]
+        self.is_over: bool = False
+        self._is_ending = False
+
+        wanted = (
+            Subscription(each, self.group, lease=self._lease, **rules) for each in topic.parts
+        )
         self.system.topics.loops[self] = None
         shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [
             self.system.topics.join(each, self._wake, temporary=group is None, shared=shared)
-            for each in subscriptions
+            for each in wanted
         ]
         if group and concurrency == 1 and (stores := topic.app.tables.timed):
             topic.app.connected().run(f"clock of {self.group}", partial(keep_time, self, stores))

@@ -212,6 +212,19 @@ def test_events_travel_as_the_function_of_the_agent_says(world: World) -> None:
     assert world.run(body) == "a"
 
 
+async def test_the_annotation_of_an_agent_keeps_the_functions_of_a_codec() -> None:
+    app = App("travels")
+    codec = Codec().with_(complex, encode=str, decode=complex)
+
+    @app.agent(app.topic("numbers", value_type=codec))
+    async def real(stream: StreamT[complex]) -> AsyncIterator[float]:
+        async for number in stream:
+            yield number.real
+
+    async with app:
+        assert await real.ask(1 + 2j) == 1
+
+
 async def test_a_key_or_value_of_a_wrong_type_is_refused(world: World) -> None:
     app = App("types")
     numbers = app.topic("numbers", value_type=int, key_type=int, partitions=2)

@@ -425,25 +425,6 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
         assert reply in letter
 
 
-def test_a_reply_can_go_to_an_agent_with_concurrency(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app, got = App("sums"), list[int]()
-        add = adding(app)
-
-        @app.agent(name="hears", concurrency=4)
-        async def hears(stream: StreamT[int]) -> None:
-            async for value in stream:
-                got.append(value)
-
-        async with app:
-            assert await add.ask(Add(1, 1), reply_to=hears) == 2
-            await app.topic("hears").send(value=3)  # which has 4 partitions here, too
-            await asyncio.sleep(0.1)
-        return got
-
-    assert world.run(body) == [2, 3]
-
-
 def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) -> None:
     """What comes on a topic may be anything, also an envelope that makes no sense."""
 

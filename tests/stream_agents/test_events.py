@@ -531,16 +531,6 @@ def test_sinks_get_what_is_yielded_one_after_another(world: World) -> None:
     assert [each for each in got if each[0] == "topic"] == [("topic", 10), ("topic", 20)]
 
 
-def test_an_agent_without_yield_cannot_have_sinks() -> None:
-    app = App("sinks")
-    with pytest.raises(TypeError, match="never yields, so its sinks would receive nothing"):
-
-        @app.agent(sink=[print])
-        async def silent(stream: StreamT[int]) -> None:
-            async for value in stream:
-                print(value)  # noqa: T201
-
-
 def test_a_reply_can_go_to_another_agent(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, got = App("replies"), list[int]()

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.stream_agents import hopping, tumbling
-from effactor.streams._windows import moment
+from effactor.streams._windows import moment, part_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -60,7 +60,7 @@ class Transfer(NamedTuple):
 
 @pytest.mark.parametrize("item", [Transfer(5), {"at": 5}, SimpleNamespace(at=5)])
 def test_a_field_has_a_name_in_objects_and_mappings(item: Any) -> None:
-    assert tumbling(60, time="at").time_of(item, EPOCH) == moment("test", 5)
+    assert part_of("test", "time", "at")(item) == 5
 
 
 def as_any(value: Any) -> Any:
