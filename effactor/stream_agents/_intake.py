@@ -139,9 +139,7 @@ class Intake:
         self.is_over: bool = False
         self._is_ending = False
 
-        wanted = (
-            Subscription(each, self.group, lease=self._lease, **rules) for each in topic.parts
-        )
+        wanted = [Subscription(it, self.group, lease=self._lease, **rules) for it in topic.parts]
         self.system.topics.loops[self] = None
         shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [

@@ -150,7 +150,7 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition. In memory and on Redis, it must also be one
                 of those that `app.topic` declares.
         """
-        key = self.key_of(value.value if type(value) is Envelope else value, key, partition)
+        key = self.key_of(value.value if isinstance(value, Envelope) else value, key, partition)
         await send(self.app.connected().system, self.parts[0], value, key, partition)
 
     def stream(self, *, group: str | None = None) -> StreamT[V]:

@@ -214,7 +214,7 @@ def test_events_travel_as_the_function_of_the_agent_says(world: World) -> None:
 
 async def test_the_annotation_of_an_agent_keeps_the_functions_of_a_codec() -> None:
     app = App("travels")
-    codec = Codec().with_(complex, encode=str, decode=complex)
+    codec = Codec().with_(complex, encode=str, decode=lambda text: complex(str(text)))
 
     @app.agent(app.topic("numbers", value_type=codec))
     async def real(stream: StreamT[complex]) -> AsyncIterator[float]:
