@@ -82,9 +82,9 @@ async def _pass_time(stages: list[Intake], stores: list[TimedStore], *, ticks: b
 
 async def _groups(intake: Intake) -> list[Group]:
     """Describe the group in each topic of an intake. Kafka knows it only once it has partitions."""
-    names, groups = intake.topic.topics, intake.system.topics.broker.groups
+    names, group = intake.topic.topics, intake.system.topics.broker.group
     while True:
-        found = [it for name in names for it in await groups(name) if it.name == intake.group]
+        found = [it for name in names if (it := await group(name, intake.group))]
         if len(found) == len(names):
             return found
         await asyncio.sleep(_IDLE)

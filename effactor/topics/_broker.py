@@ -359,6 +359,10 @@ class Broker(ABC):
         """List the consumer groups of the topic of this name, or of all topics, sorted by name."""
         raise NotImplementedError
 
+    async def group(self, topic: str, name: str) -> Group | None:
+        """Describe one consumer group of a topic; None if there is no such group."""
+        return next((each for each in await self.groups(topic) if each.name == name), None)
+
     async def remove_group(self, topic: str, group: str) -> None:
         """Remove a consumer group, and delete the messages that no other group needs.
 

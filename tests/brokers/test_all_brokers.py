@@ -197,6 +197,10 @@ def test_messages_wait_for_a_group_whose_members_are_gone(run: Any) -> None:
         await shop.send(system, 2, 3)
         await shop.is_left(broker)
         (group,) = await broker.groups(shop.name)
+        alone = await broker.group(shop.name, group.name)
+        assert alone is not None
+        assert alone.behind == group.behind
+        assert await broker.group(shop.name, "other") is None
         assert (group.name, group.members, sum(group.behind)) == (shop.group().group, 0, 10)
         await system.spawn(shop.clerk())
         assert await shop.handled(15) == ALL

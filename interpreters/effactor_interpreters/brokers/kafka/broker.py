@@ -174,6 +174,11 @@ class KafkaBroker(Broker):
         return await self._here.operations.groups(topic)
 
     @override
+    async def group(self, topic: str, name: str) -> Group | None:
+        """Describe one consumer group, without a look at all groups of the cluster."""
+        return next(iter(await self._here.operations.group(name, topic)), None)
+
+    @override
     async def remove_group(self, topic: str, group: str) -> None:
         """Delete the offsets of a consumer group. Kafka keeps the records."""
         await self._here.operations.remove_group(topic, group)

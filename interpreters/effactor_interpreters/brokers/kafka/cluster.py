@@ -164,10 +164,8 @@ class Cluster:
             return PermissionError(f"{what}: {server} refuses the credentials: {why}")
         if is_silent:
             return ConnectionError(f"{what}: {server} does not answer: {why}")
-        kind = (
-            ValueError if _REFUSED.match(name) else LookupError if "_TOPIC_OR" in name else OSError
-        )
-        return kind(f"{what}: {server} says: {why}")
+        kind = LookupError if "UNKNOWN_TOPIC" in name else OSError
+        return (ValueError if _REFUSED.match(name) else kind)(f"{what}: {server} says: {why}")
 
     @contextmanager
     def explained(self, what: str) -> Generator[None]:
@@ -326,8 +324,9 @@ class Cluster:
     # ------------------------------------------------------------ writing
 
     def check(self, record: Record) -> None:
-        """Refuse a record that its topic would refuse, if the topic is known."""
+        """Refuse a record that its topic would refuse, as far as the topic is known."""
         if (known := self.topics.get(record.topic.name)) is None:
+            check_name(record.topic)
             return
         if record.partition is not None and record.partition >= known.partitions:
             raise no_partition(record.topic, record.partition, known.partitions)

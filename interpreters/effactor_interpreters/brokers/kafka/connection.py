@@ -102,13 +102,9 @@ class Connection:
 
     # ------------------------------------------------------------ publishing
 
-    def prepare(
-        self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None
-    ) -> Record:
-        """Return the record of a message, unless Kafka would refuse it."""
-        check_name(topic)
-        record = write(topic, message, key, partition)
-        self.cluster.check(record)
+    def prepare(self, *message: Any) -> Record:
+        """As `records.write`, unless Kafka would refuse the record."""
+        self.cluster.check(record := write(*message))
         return record
 
     def publish(self, record: Record, sender: Any = None) -> Awaitable[None]:
@@ -122,9 +118,7 @@ class Connection:
         if cluster.turns or name not in cluster.topics or not self._is_queued(record, stored):
             sending = cluster.in_turn(self._send, record, stored)
             sending.add_done_callback(partial(_pass_error, stored))
-        return (
-            self._heard(name, stored) if record.topic.compact and name in self._wanted else stored
-        )
+        return self._heard(name, stored) if record.topic.compact else stored
 
     async def _send(self, record: Record, stored: asyncio.Future[Any]) -> None:
         await self.cluster.ensure(record.topic)

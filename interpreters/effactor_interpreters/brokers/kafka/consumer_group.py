@@ -162,10 +162,8 @@ class LocalGroup:
         if self._catching_up is not None:
             self._catching_up.cancel()
         if any(it.records for it in self.held):
-            tries = map(self.rules.tries, range(len(self.held)))
-            self._tried = dict(
-                zip([(it.number, it.offset) for it in self.held], tries, strict=True)
-            )
+            tries = self.rules.tries
+            self._tried = {(it.number, it.offset): tries(at) for at, it in enumerate(self.held)}
         self.held, self.is_open = [*map(_Held, numbers)], False
         self.rules, self.generation = ConsumerGroup([0] * len(numbers)), self.generation + 1
         for member, lease in self.members.items():
@@ -273,12 +271,8 @@ class _Session:
             if full - self._paused and monotonic() < polled + 0.25:
                 sleep(0.01)  # a pause would throw away what librdkafka has fetched
             else:
-                for change, numbers in (
-                    (consumer.pause, full - self._paused),
-                    (consumer.resume, self._paused - full),
-                ):
-                    if numbers:
-                        change(places(self._name, dict.fromkeys(numbers, 0)))
+                consumer.pause(places(self._name, dict.fromkeys(full - self._paused, 0)))
+                consumer.resume(places(self._name, dict.fromkeys(self._paused - full, 0)))
                 self._paused = full
                 (found, errors), polled = poll(consumer), monotonic()
                 if errors:

@@ -46,7 +46,7 @@ class Reader:
         """Wait until a topic has been received up to its present end."""
         cluster, looked = self._cluster, self._cluster.loop.time()
         self._errors.pop(name, None)
-        ends = await cluster.offsets(name)
+        ends = await cluster.offsets(name) if name in self.next else {}
         while any(at < ends.get(number, 0) for number, at in self.next.get(name, {}).items()):
             await asyncio.sleep(0.005)
             if name in self._errors:

@@ -30,9 +30,8 @@ NONE: Final = Encoded("NoneType", b"null")
 _new: Final[Any] = tuple.__new__  # twice as quick as the constructor of a named tuple
 _KEY: Final = "effactor-key"
 _ENVELOPE: Final = "Faust-Ag-CorrelationId", "Faust-Ag-ReplyTo", "effactor-source"
-_GROUP, _ID, _REASON, _ITS_KEY = (
-    f"effactor-letter-{it}" for it in ("group", "id", "reason", "key")
-)
+_GROUP, _ID = "effactor-letter-group", "effactor-letter-id"
+_REASON, _ITS_KEY = "effactor-letter-reason", "effactor-letter-key"
 
 
 class Record(NamedTuple):
@@ -74,10 +73,8 @@ def write(topic: Topic[Any], message: Any, key: Key | None, partition: int | Non
         name, value, _ = topic.encode(message)
     elif message.reply_to or message.source:
         name, value, _ = topic.encode(message.value)
-        texts = zip(
-            _ENVELOPE, (message.correlation_id, message.reply_to, message.source), strict=True
-        )
-        headers |= {header: text.encode() for header, text in texts if text}
+        texts = message.correlation_id, message.reply_to, message.source
+        headers |= {it: text.encode() for it, text in zip(_ENVELOPE, texts, strict=True) if text}
     else:
         name, value, _ = topic.codec.encode(message.value)
         error = None if message.error is None else error_text(message.error)
