@@ -297,9 +297,9 @@ async def test_a_worker_that_joins_or_leaves_causes_no_duplicates(at: Kafka) -> 
 async def test_a_new_group_begins_at_the_oldest_record_and_is_a_group_of_kafka(at: Kafka) -> None:
     system = await at.system()
     await system.publish(at.orders, Order("a", 1))
-    async with system.messages(Subscription(at.orders, at.name)) as received:
-        assert await take(received, 1) == [Order("a", 1)]
-        assert len((await at.ask("describe_consumer_groups", [at.name])).members) == 1
+    loop = aiter(system.messages(Subscription(at.orders, at.name)))  # a member while it is kept
+    assert await anext(loop) == Order("a", 1)
+    assert len((await at.ask("describe_consumer_groups", [at.name])).members) == 1
 
 
 @live
@@ -725,7 +725,7 @@ def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
         assert any(f"Kafka at {at.address} is lost" in line for line in lines(caplog))
         await patient.publish(at.orders, Order("a", 4))
         await until(lambda: 4 in seen)  # which is not committed yet
-        node.stop()
+        node.pause()  # worse than its end: the connections stay
         ending = asyncio.gather(app.stop(), patient.shutdown())
         with pytest.raises(ConnectionError, match=f"Kafka at {at.address} does not answer"):
             await hasty.publish(at.orders, Order("a", 5))

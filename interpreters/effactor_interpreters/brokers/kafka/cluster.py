@@ -112,6 +112,7 @@ class Cluster:
         defaults = {
             "session.timeout.ms": session,
             "heartbeat.interval.ms": min(session // 10, 1000),
+            "socket.timeout.ms": max(session, 5000),  # which limits `close`
             "fetch.wait.max.ms": 100,
             "fetch.queue.backoff.ms": 10,
             "queued.min.messages": 20_000,
@@ -153,7 +154,7 @@ class Cluster:
             self._quiet_until = now + 60
             log.warning("the connection to Kafka at %s is lost, and is tried again", self.settings)
 
-    def error(self, what: str, cause: KafkaError | None = None) -> Exception:
+    def error(self, what: str, cause: Any = None) -> Exception:
         """Return the error for what has failed; without a cause, the server has not answered."""
         cause = cause or kafka.KafkaError(kafka.KafkaError._TIMED_OUT)  # noqa: SLF001 - public
         is_silent = _SILENT.match(cause.name())
@@ -355,7 +356,7 @@ class Cluster:
 def poll(consumer: Any) -> tuple[list[Any], list[Any]]:
     """Return the next records, and apart from them the errors and the ends of partitions."""
     found = consumer.consume(2000, 0) or [it for it in [consumer.poll(TICK)] if it is not None]
-    events = list(filter(kafka.Message.error, found))
+    events = [it for it in found if it.error()]
     return [it for it in found if not it.error()] if events else found, events
 
 

@@ -259,9 +259,7 @@ class _Session:
                 self._lost()
             with suppress(Exception):
                 consumer.close()
-            if self._producer is not None:
-                self._producer.purge()
-                self._producer.close()
+            self._producer = None  # which ends it; `close` would wait for the server without end
 
     def _consume(self) -> None:
         cluster, consumer = self._cluster, self._consumer
@@ -323,25 +321,25 @@ class _Session:
             timeouts = {"transaction.timeout.ms": limit, "message.timeout.ms": limit}
             self._producer = cluster.producer(**timeouts, **{"transactional.id": uuid4().hex})
             self._producer.init_transactions(patience)
-        producer, failed = self._producer, list[Any]()
+        failed: list[Exception] = []
 
         def delivered(error: Any, record: Any) -> None:
             if error is not None:
                 failed.append(cluster.refusal(record.topic(), error))
 
-        producer.begin_transaction()
+        self._producer.begin_transaction()
         try:
             for record in records:
-                while not cluster.is_queued(producer, record, delivered):
-                    producer.poll(TICK)
-            if producer.flush(patience) or failed:
+                while not cluster.is_queued(self._producer, record, delivered):
+                    self._producer.poll(TICK)
+            if self._producer.flush(patience) or failed:
                 raise failed[0] if failed else cluster.error("cannot write a transaction")
             if offsets:
-                producer.send_offsets_to_transaction(offsets, self._generation, patience)
-            producer.commit_transaction(patience)
+                self._producer.send_offsets_to_transaction(offsets, self._generation, patience)
+            self._producer.commit_transaction(patience)
         except Exception:
             with suppress(kafka.KafkaException):
-                producer.abort_transaction(2)
+                self._producer.abort_transaction(2)
             raise
 
 

@@ -27,7 +27,7 @@ LETTERS: Final = ".dead-letters"
 NONE: Final = Encoded("NoneType", b"null")
 """What a tombstone is read as."""
 
-_new: Final[Any] = tuple.__new__  # twice as quick as the constructor of a named tuple
+_new: Final[Any] = vars(tuple)["__new__"]  # twice as quick as a named tuple's constructor
 _KEY: Final = "effactor-key"
 _ENVELOPE: Final = "Faust-Ag-CorrelationId", "Faust-Ag-ReplyTo", "effactor-source"
 _GROUP, _ID = "effactor-letter-group", "effactor-letter-id"
