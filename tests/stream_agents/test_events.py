@@ -447,8 +447,9 @@ def test_events_of_an_account_are_brought_together(world: World) -> None:
 def test_events_are_grouped_by_the_name_of_a_field(world: World, event: Any) -> None:
     async def body(_: ActorSystem) -> Any:
         app = App("bank")
+        kind: type[Any] = event.__class__
 
-        @app.agent(app.topic("events", value_type=type(event)), name="books")
+        @app.agent(app.topic("events", value_type=kind), name="books")
         async def books(stream: StreamT[Any]) -> AsyncIterator[Any]:
             async for each in stream.group_by("account").events():
                 yield each.key
