@@ -71,6 +71,9 @@ class StreamAgent(Generic[V, R]):
         if not instances.yields(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
+        if concurrency > 1 and (step := instances.needs_order(function)):
+            hint = "write concurrency=1, and start more workers"
+            raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
         topic.serve(*instances.types_of(function))
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:

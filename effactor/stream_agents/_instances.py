@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator
 from contextlib import aclosing
 from functools import partial
+from textwrap import dedent
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_args, get_origin, get_type_hints
 
@@ -16,6 +18,7 @@ from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._handling import agents_event
 from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._streams import StreamT
+from effactor.stream_agents._tables import Table, WindowedTable
 
 if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
@@ -59,6 +62,35 @@ def types_of(function: Any) -> list[Any]:
         if get_origin(hint) in _STREAMS.values():
             found.append(get_args(hint)[0])
     return found
+
+
+def needs_order(function: Any) -> str | None:
+    """Return what the code of a function does for which events must come in order, if it shows."""
+    try:
+        definition = ast.parse(dedent(inspect.getsource(function)))
+        known = inspect.getclosurevars(function)
+        stream = next(iter(inspect.signature(function).parameters))
+    except (OSError, SyntaxError, TypeError, ValueError):
+        return None
+    for node in ast.walk(definition):
+        if isinstance(node, ast.Attribute) and node.attr in {"group_by", "through"}:
+            if _root(node) == stream:
+                return node.attr
+        elif isinstance(node, ast.Subscript) and not isinstance(node.ctx, ast.Load):
+            name = _root(node)
+            changed = known.nonlocals.get(name, known.globals.get(name))
+            if isinstance(changed, Table | WindowedTable):
+                return f"a change of {changed!r}"
+    return None
+
+
+def _root(node: Any) -> str:
+    """Return the name with which an expression such as `stream.map(f).through` begins."""
+    while not isinstance(node, ast.Name):
+        node = getattr(node, "value", None) or getattr(node, "func", None)
+        if node is None:
+            return ""
+    return node.id
 
 
 @final

@@ -91,6 +91,13 @@ async def test_an_agent_with_concurrency_only_reads_tables(world: World) -> None
                 lists["a"].append(value)
             yield sums["a"]
 
+    with pytest.raises(ValueError, match=r"a change of <Table sums>.*concurrency=1"):
+
+        @app.agent(concurrency=2)
+        async def visible(stream: StreamT[Any]) -> None:
+            async for value in stream:
+                sums[value] += 1
+
     async with app:
         assert await reads.ask(0) == 0
         for value in (1, 2):

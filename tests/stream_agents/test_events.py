@@ -602,13 +602,22 @@ def test_each_event_of_a_batch_can_have_its_reply(world: World) -> None:
     assert world.run(body) == [(2, "a"), (4, "b"), (6, "c")]
 
 
-def test_an_agent_with_concurrency_that_sends_events_on_ends_for_good(world: World) -> None:
+def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
+    """That is an error when the agent is defined, or, if nothing shows it there, at the call."""
+    with pytest.raises(ValueError, match=r"group_by.*concurrency=1"):
+
+        @App("many").agent(concurrency=2)
+        async def visible(stream: StreamT[Transfer]) -> None:
+            async for _ in stream.filter(bool).group_by(Transfer.account):
+                pass
+
     async def body(_: ActorSystem) -> Any:
         app = App("many")
 
         @app.agent(concurrency=2, name="groups")
         async def groups(stream: StreamT[Transfer]) -> None:
-            async for _ in stream.group_by(Transfer.account):
+            same = stream
+            async for _ in same.group_by(Transfer.account):
                 pass
 
         reported: list[dict[str, Any]] = []
