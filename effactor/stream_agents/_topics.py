@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import MISSING, Field, dataclass, field, fields, replace
 from inspect import get_annotations
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 
@@ -42,20 +42,20 @@ class Record:
                 setattr(cls, name, field())  # else the name that a base has here were its default
         made: Any = dataclass(cls)
         for each in fields(made):
-            setattr(cls, each.name, _Name(each.name))
+            setattr(cls, each.name, _Name(each))
 
 
 @final
 class _Name:
     """The name of a field, for those who ask the class. An object has its own value."""
 
-    def __init__(self, name: str) -> None:
-        self._name = name
+    def __init__(self, described: Field[Any]) -> None:
+        self._field = described
 
-    def __get__(self, instance: object, owner: type) -> str:
-        if instance is None:
-            return self._name
-        raise AttributeError(self._name)
+    def __get__(self, instance: object, owner: type) -> Any:
+        if instance is not None and self._field.default is MISSING:
+            raise AttributeError(self._field.name)
+        return self._field.name if instance is None else self._field.default  # with `init=False`
 
 
 _SERIALIZERS: Final[dict[str, Any]] = {"json": object, "raw": bytes, "text": str}
@@ -131,7 +131,11 @@ class AppTopic(Generic[V]):
     def key_from(self, key: Key | None) -> Any:
         """Return the key that the sender has given, from the broker's key."""
         is_text = isinstance(key, str) and self._key_type not in {None, str, int}
-        return key_from(str(key), self._key_type) if is_text else key
+        try:
+            return key_from(str(key), self._key_type) if is_text else key
+        except ValueError as error:
+            what = f"the key {quoted(key)} is no {named(self._key_type)} ({error})"
+            raise ValueError(f"topic {self.name!r}: {what}; correct key_type=") from None
 
     async def send(self, *, value: V, key: object = None, partition: int | None = None) -> None:
         """Publish a message to the first topic, and wait until the broker has stored it.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import field
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
@@ -349,3 +350,16 @@ def test_faust_s_spellings_of_a_broker_and_a_serializer_are_accepted() -> None:
     with pytest.raises(ValueError, match='serializer must be "json"'):
 
         class Pickled(Plain, serializer="pickle"): ...  # pyright: ignore[reportUnusedClass]
+
+
+def test_a_field_of_a_record_that_the_constructor_does_not_set_has_its_default() -> None:
+    class Tried(Record):
+        tries: int = field(default=3, init=False)
+
+    assert Tried().tries == 3
+
+
+def test_a_key_of_another_program_that_does_not_fit_names_the_key_type() -> None:
+    topic = App("keys").topic("words", key_type=Word)
+    with pytest.raises(ValueError, match=r"'words': the key 'plain' is no Word .*key_type="):
+        topic.key_from("plain")
