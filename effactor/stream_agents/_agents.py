@@ -74,7 +74,7 @@ class StreamAgent(Generic[V, R]):
         if concurrency > 1 and (step := instances.needs_order(function)):
             hint = "write concurrency=1, and start more workers"
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
-        topic.serve(*instances.types_of(function))
+        topic.serve(*instances.types_of(function).values())
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:
         """Return the function that gives a sink what the agent yields."""

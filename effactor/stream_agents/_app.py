@@ -18,7 +18,7 @@ from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._agents import StreamAgent
-from effactor.stream_agents._instances import yields
+from effactor.stream_agents._instances import types_of, yields
 from effactor.stream_agents._keys import is_key_type
 from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
@@ -178,7 +178,8 @@ class App:
         to topics or sends with `send` and `cast`. Asks, replies and other sinks do not wait.
 
         Args:
-            topic: The topic to read; None for a new topic with the name of the agent.
+            topic: The topic to read; None for a new topic with the name of the agent. With
+                `StreamT[Order]`, its `value_type` is the model `Order`.
             name: Name of the agent; None for the qualified name of the function.
             concurrency: Number of events that it handles at the same time in each process, out of
                 order, except those of one key. With more than one, the agent can only read tables,
@@ -203,7 +204,9 @@ class App:
             if own in self.agents:
                 hint = "set another name with @app.agent(name=...)"
                 raise ValueError(f"{self!r} already has an agent {own!r}; {hint}")
-            read = topic or self.topic(own)
+            kind = types_of(function).get("events") if self._value_type == "json" else None
+            is_model = isinstance(kind, type) and kind.__module__ not in {"builtins", "typing"}
+            read = topic or self.topic(own, value_type=kind if is_model else None)
             agent = self.agents[own] = StreamAgent(
                 function, own, read, concurrency, tuple(sink), rules
             )

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.stream_agents._timed_stores import WrongTime
+from effactor.streams._stream import HANDLED
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
@@ -65,13 +66,17 @@ class Attempts:
         here, why = self.intake().topic.app.connected(), "it was cancelled"
         try:
             while True:
+                HANDLED.set(None)  # the new call is no part of the try that has failed
                 try:
                     with own_cancellation():
                         await self.function()
-                    self.intake().acknowledge(self.intake().taken, at_once=True)
-                    await self.intake().finish()
+                    for intake in (self.intake(), *self.intake().merged.values()):
+                        intake.acknowledge(intake.taken, at_once=True)
+                        await intake.finish()
                     why = _RETURNED
                     return
+                except SystemExit as error:  # which would end a worker with its status, such as 0
+                    raise RuntimeError(why := f"its function raised {quoted(error)}") from error
                 except Exception as error:
                     why = f"its function failed: {quoted(error)}"
                     await self._failed(error)
@@ -87,11 +92,16 @@ class Attempts:
 
     async def _failed(self, error: Exception) -> None:
         """Tell those who asked; let the other events come again, or give them up."""
-        intake = self.intake()
+        every = self.intake(), *self.intake().merged.values()
+        busy = [each for each in every if each.unhandled()] or every[:1]
+        intake, number = busy[0], sum(len(each.unhandled()) for each in busy)
         events, log = intake.unhandled(), intake.system.log
-        if len(events) > 1 and intake.handled >= intake.singly:
+        for other in busy[1:]:
+            other.singly = other.taken
+            other.go_back()
+        if number > 1 and intake.handled >= intake.singly:
             text = "%s: %d events failed together, and are tried one by one: %s"
-            log.warning(text, self.name, len(events), quoted(error))
+            log.warning(text, self.name, number, quoted(error))
             intake.singly = intake.taken
             intake.go_back()
             return
@@ -118,7 +128,4 @@ class Attempts:
         if not events:
             raise error
         self._failed_at = None  # the event keeps its id if it is sent again
-        for member, batch, number in events:
-            reason = self._tries.reason(batch.id_of(number))
-            member.give_up(batch, number, batch.messages[number][0], self.name, reason)
-        intake.acknowledge(intake.taken, at_once=True)
+        intake.give_up(self.name, self._tries.reason)

@@ -2,6 +2,7 @@
 
 Each event has an object of its own in the context variable `HANDLED`. So a task that the event
 starts knows this event, and not a later one, whose failure would discard what the task sends.
+After a failed try, its tasks get an error when they send: the next try sends the same again.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ class Handling:
 
     intake: Intake
     number: int  # of its last event in the intake
+    has_failed: bool = False
     outer: Handling | None = None  # the event of an agent, inside which another stream has this one
 
     def __init__(self) -> None:
@@ -52,7 +54,7 @@ class Handling:
 
     def forget(self) -> None:
         """Let nothing of it take effect."""
-        self.is_over = True
+        self.is_over = self.has_failed = True
 
 
 @dataclass(eq=False, repr=False)
@@ -67,9 +69,9 @@ class Listed:
     hurries: bool = False  # whether the list is due as it is
     _timer: TimerHandle | None = None
 
-    def add(self, item: Any, within: float | None) -> bool:
+    def add(self, item: Any, within: float) -> bool:
         """Add an item; return whether the list is full. It is due *within* seconds of its first."""
-        if within is not None and not self.items:
+        if not self.items:
             self._timer = self.loop.call_later(within, self._hurry)
         self.items.append(item)
         return len(self.items) == self.size
@@ -99,6 +101,10 @@ async def send(
 ) -> None:
     """Publish with the acknowledgement of the agent's event that this task handles, or else now."""
     broker, event, key = system.topics.broker, agents_event(), topic.key_of(message, key)
+    if (last := HANDLED.get()) and last.has_failed and last.intake.is_kept:
+        what = f"nothing is sent to {topic.name}: the event that started this task has failed"
+        system.log.warning(text := f"{what}; start a lasting task with @app.task")
+        raise RuntimeError(text)
     system.told += 1
     if event is not None and event.intake.system.topics.broker is broker:
         event.outputs.append(Output(broker.prepare(topic, message, key, partition)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator
 from contextlib import aclosing
@@ -49,10 +50,10 @@ def yields(where: str, function: Any) -> bool:
     return inspect.isasyncgenfunction(called)
 
 
-def types_of(function: Any) -> list[Any]:
-    """List the types of the events that a function takes and of what it yields, if it says them."""
-    found: list[Any] = []
-    for annotation in getattr(function, "__annotations__", {}).values():
+def types_of(function: Any) -> dict[str, Any]:
+    """Return the types of a function's "events" and of its "replies", if it says them."""
+    found: dict[str, Any] = {}
+    for name, annotation in getattr(function, "__annotations__", {}).items():
         # Each alone: others may have names that only type checkers import.
         alone: Any = SimpleNamespace(__annotations__={"it": annotation})
         try:
@@ -60,7 +61,7 @@ def types_of(function: Any) -> list[Any]:
         except (AttributeError, NameError, TypeError):
             continue
         if get_origin(hint) in _STREAMS.values():
-            found.append(get_args(hint)[0])
+            found["replies" if name == "return" else "events"] = get_args(hint)[0]
     return found
 
 
@@ -107,11 +108,11 @@ class Instance:
     @property
     def handled(self) -> int:
         """How many events it has handled."""
-        return self._read().handled
+        return self.read().handled
 
     async def run(self) -> None:
         """Call the function until it returns, and after each failure again."""
-        attempts = Attempts(self.agent.name, self._read, self._call)
+        attempts = Attempts(self.agent.name, self.read, self._call)
         try:
             await attempts.run()
         finally:
@@ -129,7 +130,7 @@ class Instance:
             async for value in made:
                 await self._yielded(value)
 
-    def _read(self) -> Intake:
+    def read(self) -> Intake:
         """Return where the function takes its events: it may have sent them on to another topic."""
         intake = self._first
         while intake.next is not None:
@@ -137,7 +138,8 @@ class Instance:
         return intake
 
     async def _yielded(self, value: Any) -> None:
-        intake, event = self._read(), agents_event()
+        event = agents_event()
+        intake = self.read() if event is None else event.intake
         if event is not None and event.number in intake.asks.waiting:
             event.check()  # a reply cannot be taken back
         for sink in self.agent.sinks:
@@ -168,12 +170,19 @@ class TestedAgent(Generic[V, R]):
 
         Raises:
             AskTimeout: If the agent takes longer than the app's `ask_timeout`.
-            Exception: What the agent raises.
+            TimeoutError: If it takes so long after its `yield`.
+            Exception: What the agent raises before it yields.
         """
         try:
-            return await self._agent.ask(value, key=key)
+            reply = await self._agent.ask(value, key=key)
         except MessageDropped:
             return None
         except RuntimeError as error:
             cause = error if error.__cause__ is None else error.__cause__
             raise cause from cause.__cause__
+        app = self._agent.topic.app
+        events = [it.read().event for it in app.connected().instances if it.agent is self._agent]
+        async with asyncio.timeout(app.ask_timeout):
+            while any(it and not it.is_over for it in events):  # noqa: ASYNC110 - only in tests
+                await asyncio.sleep(0.001)
+        return reply

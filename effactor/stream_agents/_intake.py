@@ -51,7 +51,7 @@ from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
     from asyncio import Future
-    from collections.abc import Awaitable, Iterator, Mapping
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch, Output
@@ -112,6 +112,7 @@ class Intake:
         # The stages of `group_by` and `through`.
         self.next: Intake | None = None  # which takes what is sent on from here
         self.previous: Intake | None = None  # which sends events on to this one
+        self.merged: Final[dict[object, Intake]] = {}  # of the topics that an agent reads with this
         self.sources: int = UNKNOWN if group and topic.topics[1:] else 1  # of each partition
         self.source: str = ""  # the partitions through which the last event has come, before these
 
@@ -288,8 +289,10 @@ class Intake:
 
     # ------------------------------------------------------------ lists
 
-    def lists(self, items: Iterator[Any], *, size: int, within: float | None) -> Iterator[Any]:
+    def lists(self, items: Iterator[Any], *, size: int, within: float) -> Iterator[Any]:
         """Add the items that are there to the list, and yield it whenever it is due."""
+        # With more, senders would wait for room; later, other workers would get the events.
+        size, within = min(size, self.system.topics.broker.capacity), min(within, self._lease / 2)
         while True:
             self.listed.size = size
             for item in items:
@@ -309,10 +312,16 @@ class Intake:
         return listed.hurries or self._is_ending or waiting >= listed.size
 
     def reopened(self) -> Intake:
-        """Serve a new loop, which may take no lists."""
+        """Serve a new loop, which may take no lists. The event of the last loop is handled."""
         self.listed.size = 0
         if self.listed.items:
             self.go_back()
+        elif self.next is None:  # else the loop that sends the events on still runs
+            try:
+                self.acknowledge(self.taken)
+            except Exception as error:  # the function may catch it, and would get it for ever
+                self.fail(error)
+                self.give_up(self.group, partial("{1} failed with {0}".format, quoted(error)))
         return self
 
     # ------------------------------------------------------------ what has been handled
@@ -400,6 +409,13 @@ class Intake:
             self.asks.refuse(number, error=error)
         return everybody
 
+    def give_up(self, target: str, reason: Callable[[str], str]) -> None:
+        """Make dead letters of the events that have failed; *reason* gets the id of each."""
+        for member, batch, number in self.unhandled():
+            why = reason(batch.id_of(number))
+            member.give_up(batch, number, batch.messages[number][0], target, why)
+        self.acknowledge(self.taken, at_once=True)
+
     def _forget(self) -> None:
         self.listed.end(hurries=bool(self._aside))
         self._finishing = 0
@@ -448,8 +464,9 @@ class Intake:
         self.acknowledge(self.handled, at_once=True)
         self._forget()
         self.system.topics.loops.pop(self, None)
+        is_tried = self.next is None and self.event is not None and self.event.number > self.handled
         for member in self._members:
-            member.leave()
-        for other in (self.previous, self.next):
+            member.leave(is_tried=is_tried)
+        for other in (self.previous, self.next, *self.merged.values()):
             if other is not None:
                 other.leave()

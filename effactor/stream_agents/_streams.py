@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
 from inspect import isawaitable
+from math import inf
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final, overload
 
 from typing_extensions import TypeVar, override
@@ -18,7 +20,7 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
 from effactor.streams._sources import Wait
 from effactor.streams._steps import Map
-from effactor.streams._stream import Running, Stream, a_plain_function, unacknowledged
+from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.streams._windows import part_of
 from effactor.topics._codecs import Envelope
 
@@ -31,6 +33,12 @@ if TYPE_CHECKING:
 V_co = TypeVar("V_co", covariant=True)
 
 Step: TypeAlias = "Callable[[Intake, Iterator[Any]], Iterator[Any]]"
+
+_BEGUN: Final[ContextVar[tuple[Any, object]]] = ContextVar("begun", default=(None, 0))
+"""The intake of the agent's stream that has last begun to run with steps, and `HANDLED` then.
+
+A stream of a topic that opens before the next event is part of the same run, as with `&`.
+"""
 
 
 @final
@@ -97,7 +105,12 @@ class StreamT(Stream[V_co]):
         self._steps = steps
 
     def _open(self) -> Intake:
-        source = self._from
+        source, (own, event) = self._from, _BEGUN.get()
+        if not isinstance(source, Intake) and event is HANDLED.get():
+            name, group = (self.topic.topics, source), source or f"{own.group}.merged"
+            source = own.merged[name] = own.merged.get(name) or Intake(
+                self.topic, group, own.concurrency, kept=True, rules=own.rules
+            )
         return source.reopened() if isinstance(source, Intake) else Intake(self.topic, source)
 
     @property
@@ -123,16 +136,16 @@ class StreamT(Stream[V_co]):
 
         Args:
             size: The most events in a list. Lists are shorter if the events that wait in several
-                partitions together are so many.
+                partitions together are so many, or if a partition of the broker is full.
             within: Seconds after which an incomplete list is returned, counted from its first
-                event; None for no limit.
+                event. It is at most half of the app's `lease`, also if it is None.
 
         Raises:
             ValueError: If *size* is below 1, or *within* not above 0.
         """
         super().batch(size, within=within)  # which checks the arguments
         # A plain stream, because steps such as `events` and `group_by` need single events.
-        return Map(self._then(partial(Intake.lists, size=size, within=within)), list)
+        return Map(self._then(partial(Intake.lists, size=size, within=within or inf)), list)
 
     @overload
     def take(self, number: int) -> Stream[V_co]: ...
@@ -216,11 +229,12 @@ class StreamT(Stream[V_co]):
             return partial(opened[0].acknowledge, opened[0].taken)
 
         def event() -> object:
-            return None if is_over else (opened and opened[0].event) or 0
+            is_agents = opened and opened[0].is_kept
+            return (None if is_over else opened[0].event or 0) if is_agents else 0
 
-        is_agents = isinstance(self._from, Intake) and self._from.is_kept
-        run = Running(Pure(None).bind(pull), Pure(None).map(close), taken)
-        return run._replace(event=event) if is_agents else run
+        if isinstance(self._from, Intake) and self._from.is_kept:
+            _BEGUN.set((self._from, HANDLED.get()))
+        return Running(Pure(None).bind(pull), Pure(None).map(close), taken, event)
 
     @override
     def describe(self) -> str:

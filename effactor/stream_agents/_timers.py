@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
-from effactor._arguments import imported
+from effactor._arguments import check_type, imported
 from effactor._quoting import quoted
 from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._intake import Intake
@@ -44,6 +44,7 @@ async def every(interval: float, call: Call) -> None:
 
 def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], Awaitable[None]]:
     """Check a cron expression, and return a function that makes a call at each of its times."""
+    check_type("app.crontab", "expression", expression, str, "a string such as '30 6 * * MON'")
     cronsim = imported("app.crontab", "cronsim", "cronsim", "cron")
     try:
         zone = timezone if isinstance(timezone, tzinfo) else ZoneInfo(timezone)
@@ -51,7 +52,7 @@ def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], 
     except (cronsim.CronSimError, StopIteration) as error:
         what = "expression must be a cron expression with a time to come, such as '30 6 * * MON'"
         raise ValueError(f"app.crontab: {what}, got {quoted(expression)} {error}".strip()) from None
-    except (KeyError, ValueError):
+    except (KeyError, OSError, TypeError, ValueError):
         what = "timezone must be a tzinfo or a name such as 'Europe/Paris'"
         raise ValueError(f"app.crontab: {what}, got {quoted(timezone)}") from None
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
+from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
@@ -225,8 +226,12 @@ class Member(Protocol):
         """
         ...
 
-    def leave(self) -> None:
-        """Leave the group. Other members get the messages that were not acknowledged."""
+    def leave(self, *, is_tried: bool = True) -> None:
+        """Leave the group. Other members get the messages that were not acknowledged.
+
+        Args:
+            is_tried: Whether a handler may have had the first of them. Only then a try counts.
+        """
         ...
 
 
@@ -256,6 +261,9 @@ def _nothing() -> None:
 
 class Broker(ABC):
     """The interface of message brokers. Several systems may share one broker."""
+
+    capacity: int = maxsize
+    """How many messages a partition keeps for its groups."""
 
     @abstractmethod
     def publish(
@@ -331,7 +339,8 @@ class Broker(ABC):
     ) -> Member:
         """Join the consumer group of a subscription.
 
-        A group gets the messages that are published after its first member has joined.
+        A group gets the messages that are published after its first member has joined. If the topic
+        `is_retained`, a group that is not temporary also gets those that the broker still has.
 
         Args:
             subscription: The topic, the group and the lease.

@@ -78,11 +78,12 @@ class ConsumerGroup(Generic[M]):
         """Add a member, which may take *lease* seconds for a message."""
         self.members[member] = lease
 
-    def leave(self, member: M) -> None:
-        """Take a member out, if it is still there. Its partitions are free."""
+    def leave(self, member: M, *, is_tried: bool = True) -> None:
+        """Take a member out, if it is still there, as `Member.leave`. Its partitions are free."""
         self.members.pop(member, None)
         for partition in self._partitions:
             if partition.holder == member:
+                partition.tries -= partition.is_busy and partition.tries > 0 and not is_tried
                 partition.holder, partition.is_busy = None, False
 
     @property

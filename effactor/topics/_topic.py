@@ -77,6 +77,14 @@ class Topic(Generic[Published]):
         count(where, "partitions", self.partitions)
         check_type(where, "codec", self.codec, Codec, "a Codec")
 
+    @property
+    def is_retained(self) -> bool:
+        """Whether it keeps messages for its first group: any topic of an app's events.
+
+        :meta private:
+        """
+        return self.external and not self.compact and self.type is not Envelope
+
     def key_of(self, message: Published, key: Key | None = None) -> Key | None:
         """Check a message and return its key.
 

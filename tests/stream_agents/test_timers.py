@@ -92,13 +92,16 @@ def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> Non
 @pytest.mark.parametrize(
     ("expression", "timezone", "text"),
     [
+        (5, "UTC", "expression must be a string"),
+        ("* * * * *", None, "timezone must be"),
+        ("* * * * *", "Europe", "timezone must be"),
         ("61 * * * *", "UTC", r"expression must be .* got '61 \* \* \* \*' Bad minute"),
         ("* * */20 * 1L", "UTC", "with a time to come"),
         ("* * * * *", "Mars/Base", "timezone must be .* got 'Mars/Base'"),
     ],
 )
-def test_a_wrong_crontab_is_refused_at_once(expression: str, timezone: str, text: str) -> None:
-    with pytest.raises(ValueError, match=text):
+def test_a_wrong_crontab_is_refused_at_once(expression: Any, timezone: Any, text: str) -> None:
+    with pytest.raises(ValueError if isinstance(expression, str) else TypeError, match=text):
         App("bank").crontab(expression, timezone=timezone)
 
 

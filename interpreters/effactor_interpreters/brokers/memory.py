@@ -59,11 +59,11 @@ class MemoryBroker(Broker):
     ) -> None:
         check_choice("MemoryBroker", "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
-        self._capacity = count("MemoryBroker", "capacity", capacity)
+        self.capacity = count("MemoryBroker", "capacity", capacity)
         self._encode = encode
         self._listeners: tuple[Listener, ...] = ()
         self._loop: asyncio.AbstractEventLoop | None = None  # of its systems
-        self._logs: dict[str, _Log] = {}  # of the topics that have groups
+        self._logs: dict[str, _Log] = {}  # of the topics that have groups, or are retained
         self._latest: dict[str, dict[Key, Any]] = {}  # of the compact topics
         self.letters: Final[dict[str, StoredLetter]] = {}  #: :meta private:
 
@@ -82,9 +82,9 @@ class MemoryBroker(Broker):
         if log is not None and log.groups and self._overflow != "drop_oldest":
             number = log.number_for(topic, key, number)
             kept = log.partitions[number]
-            if kept.senders or len(kept.messages) >= self._capacity:
+            if kept.senders or len(kept.messages) >= self.capacity:
                 if self._overflow == "reject":
-                    raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
+                    raise MailboxFull(f"the topic {topic.name}", message, self.capacity)
                 loop = asyncio.get_running_loop()
                 room: asyncio.Future[None] = loop.create_future()
                 kept.senders[room] = partial(self.accept, *publication, number, sender)
@@ -121,13 +121,13 @@ class MemoryBroker(Broker):
                 kept.pop(key, None)
             else:
                 kept[key] = message
-        log = self._logs.get(topic.name)
-        if log is not None and log.groups:
+        log = self._log_of(topic) if topic.is_retained else self._logs.get(topic.name)
+        if log is not None and (log.groups or topic.is_retained):
             number = log.number_for(topic, key, number)
             log.add(number, message, key)
-            is_over = len(log.partitions[number].messages) > self._capacity
-            if is_over and self._overflow == "drop_oldest":
-                report_dropped(self._listeners, topic.name, log.drop_oldest(number), self._capacity)
+            is_over = len(log.partitions[number].messages) > self.capacity
+            if is_over and (self._overflow == "drop_oldest" or not log.groups):
+                report_dropped(self._listeners, topic.name, log.drop_oldest(number), self.capacity)
         for listener in self._listeners:
             listener.receive(topic.name, message, key, sender)
 
@@ -163,13 +163,16 @@ class MemoryBroker(Broker):
     ) -> GroupMember:
         """Join the consumer group of a subscription."""
         topic: Any = subscription.topics
-        log = self._logs.get(topic.name)
-        if log is None:
-            log = self._logs[topic.name] = _Log(topic.partitions, self._capacity)
+        log = self._log_of(topic)
         log.check(topic)
         if (name := str(subscription.group)) not in log.groups:
-            log.groups[name] = _Group(log, temporary=temporary)
+            log.groups[name] = _Group(log, topic, temporary=temporary)
         return GroupMember(self, topic.name, log.groups[name], subscription, wake)
+
+    def _log_of(self, topic: Topic[Any]) -> _Log:
+        if topic.name not in self._logs:
+            self._logs[topic.name] = _Log(topic.partitions, self.capacity)
+        return self._logs[topic.name]
 
     @override
     def members(self, topic: str, group: str) -> int:
@@ -226,7 +229,7 @@ class MemoryBroker(Broker):
     def unacknowledged(self) -> Iterator[tuple[str, Any]]:
         """List the messages that some group has not acknowledged, each with its topic's name."""
         for name, log in self._logs.items():
-            for kept in log.partitions:
+            for kept in log.partitions if log.groups else ():
                 yield from ((name, message) for message, _ in kept.messages)
 
 
@@ -320,10 +323,13 @@ class _Log:
 class _Group:
     """A consumer group, and what wakes its members."""
 
-    def __init__(self, log: _Log, *, temporary: bool) -> None:
+    def __init__(self, log: _Log, topic: Topic[Any], *, temporary: bool) -> None:
         self.is_temporary: Final = temporary
         self.log: Final = log
-        self.rules: Final = ConsumerGroup[GroupMember](log.ends())
+        first = [
+            it.first if topic.is_retained and not temporary else it.end for it in log.partitions
+        ]
+        self.rules: Final = ConsumerGroup[GroupMember](first)
         self.waiting: dict[GroupMember, None] = {}  # members that have found no message
         self._timer: asyncio.TimerHandle | None = None
 
@@ -418,11 +424,11 @@ class GroupMember:
         del number
         return Output(partial(self._group.rules.count_try, batch.partition))
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group, which may end with its last member."""
         group = self._group
         group.waiting.pop(self, None)
-        group.rules.leave(self)
+        group.rules.leave(self, is_tried=is_tried)
         group.wake()
         if not group.waiting:
             group.end_timer()

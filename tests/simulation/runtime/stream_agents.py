@@ -331,10 +331,10 @@ class LineMember:
             goes_on = self.member.acknowledge(*self.acknowledgements.pop(0))
         return goes_on
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         self.arrive()
         if not self.line.is_cut:
-            self.member.leave()
+            self.member.leave(is_tried=is_tried)
 
 
 async def agents_in_trouble(play: Play) -> None:

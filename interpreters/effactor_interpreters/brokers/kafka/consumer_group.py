@@ -406,12 +406,12 @@ class KafkaMember:
         del number
         return Output(partial(self._group.rules.count_try, _messages(batch).place))
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group. After the last member, the consumer commits and leaves, too."""
         group = self._group
         group.members.pop(self, None)
         group.waiting.pop(self, None)
-        group.rules.leave(self)
+        group.rules.leave(self, is_tried=is_tried)
         group.wake()
 
 

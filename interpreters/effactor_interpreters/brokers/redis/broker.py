@@ -122,7 +122,7 @@ class RedisBroker(Broker):
     ) -> None:
         """Create the broker. The first system that uses it connects to the server."""
         where = "RedisBroker"
-        self._capacity = count(where, "capacity", capacity)
+        self.capacity = count(where, "capacity", capacity)
         check_choice(where, "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
         number(where, "patience", patience, least=0.1)
@@ -235,7 +235,7 @@ class RedisBroker(Broker):
     ) -> Awaitable[Any]:
         """Send a message to the server."""
         commands = self.publishing(
-            topic, message, key, sender, self._capacity, self._overflow, partition
+            topic, message, key, sender, self.capacity, self._overflow, partition
         )
         stored: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         sending = _Sending(topic, message, commands, stored)
@@ -253,9 +253,9 @@ class RedisBroker(Broker):
     def _sent(self, sending: _Sending, tries: int, call: asyncio.Future[Any]) -> None:
         topic, message, _, stored = sending
         try:
-            entry = self.outcome(topic, self._capacity, call.result(), tries)
+            entry = self.outcome(topic, self.capacity, call.result(), tries)
             if entry == b"full" and self._overflow == "reject":
-                raise MailboxFull(f"the topic {topic.name}", message, self._capacity)
+                raise MailboxFull(f"the topic {topic.name}", message, self.capacity)
             if entry != b"full" and not stored.done():
                 stored.set_result(entry)
         except Exception as error:
@@ -307,8 +307,9 @@ class RedisBroker(Broker):
             self._number += 1
             origin = f"{self.session.process}/{self._number}".encode()
             self._senders[origin] = sender
+        retains = int(topic.is_retained)
         how = partitions_of(topic), partition, self._groups.get(name, b""), known, packed, origin
-        commands: list[tuple[Any, ...]] = [("publish", name, *how, capacity, rule)]
+        commands: list[tuple[Any, ...]] = [("publish", name, *how, capacity, rule, retains)]
         if topic.compact:
             latest = f"{self.session.prefix}latest:{name}"
             commands.append(("HSET", latest, known, packed) if packed else ("HDEL", latest, known))
@@ -322,14 +323,14 @@ class RedisBroker(Broker):
         rule = "drop_oldest" if self._overflow == "drop_oldest" else "exceed"
 
         def is_full(results: list[Any]) -> object:
-            self.outcome(topic, self._capacity, results)
+            self.outcome(topic, self.capacity, results)
             if message is not None and topic.name in self._keys:
                 self._keys[topic.name].add(key)  # a table has it, also if the inbox is lost
             return results[0][2]
 
         return Publication(
             topic,
-            self.publishing(topic, message, key, None, self._capacity, rule, partition),
+            self.publishing(topic, message, key, None, self.capacity, rule, partition),
             is_full,
         )
 

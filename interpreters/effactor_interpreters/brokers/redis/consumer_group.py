@@ -217,9 +217,11 @@ class RedisMember:
         command = "XCLAIM", stream, self._group, self.name, 0, held and held[1][number]
         return Output(Publication(self._topic, [command], len))
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group, which may end with its last member."""
         self.leaves = "ends" if self._group.startswith(TEMPORARY) else "leaves"
+        for partition in self._partitions:
+            partition.has_begun &= is_tried
         self._changed.set()
 
     def woken(self, partition: bytes = b"", place: bytes = b"") -> None:

@@ -197,18 +197,19 @@ local function tidy(topic)
   return state, now, state.groups[1] and settle(topic, state, now)
 end
 
--- Return a group. If it is new, it begins with the next message of each partition.
-local function group_of(topic, state, partitions, name, now)
+-- Return a group. If it is new, it begins at `start`, or with the next message of each partition.
+local function group_of(topic, state, partitions, name, now, start)
   if not state.groups[1] then state.partitions = tonumber(partitions) end
   local _, group = find(state.groups, name)
   if group or state.partitions ~= tonumber(partitions) then return group end
   group = {name = name, members = {}, seen = now, has_changed = 1}
   group.ends = name:sub(1, 1) == '~' and now + 60000 or nil
+  start = not group.ends and start or '$'
   state.groups[#state.groups + 1], state.since = group, state.since or now
   redis.call('SADD', prefix .. 'topics', topic)
   for number = 0, partitions - 1 do
     if not find(try('XINFO', 'GROUPS', key_of(topic, number)), name, 2) then
-      redis.call('XGROUP', 'CREATE', key_of(topic, number), name, '$', 'MKSTREAM')
+      redis.call('XGROUP', 'CREATE', key_of(topic, number), name, start, 'MKSTREAM')
     end
   end
   return group
@@ -220,11 +221,11 @@ local function count_of(topic, partitions)
   return redis.call('HGET', key_of(topic), 'partitions') or partitions:sub(2)
 end
 
--- Let groups begin. Return the field `groups`.
+-- Let groups begin; for the topic of an app, with its oldest entry. Return the field `groups`.
 function own.begin(topic, partitions, ...)
   local state, now = state_of(topic), math.floor(microseconds() / 1000)
-  partitions = count_of(topic, partitions)
-  for _, name in ipairs({...}) do group_of(topic, state, partitions, name, now) end
+  local count, start = count_of(topic, partitions), partitions:sub(1, 1) == '-' and '0'
+  for _, name in ipairs({...}) do group_of(topic, state, count, name, now, start) end
   return settle(topic, state, now)
 end
 
@@ -389,7 +390,8 @@ end
 -- groups, they begin again. Return the number of the entry that the caller itself gets, or '', or
 -- what is wrong; the message that was dropped, or ''; the group that holds a full partition back,
 -- or ''; and `groups` if it has changed.
-function own.publish(topic, partitions, partition, groups, key, message, sender, capacity, rule)
+function own.publish(topic, partitions, partition, groups, key, message, sender, capacity, rule,
+    retains)
   partitions = count_of(topic, partitions)
   partition = string.format('%d', partition % partitions)
   local fields = {partition, 'id', 'wake:' .. partition, 'floor:' .. partition,
@@ -401,6 +403,10 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
       own.begin(topic, partitions, unpack(known, 2))
       at = redis.call('HMGET', key_of(topic), unpack(fields))
     end
+  end
+  if retains == '1' and not (at[6] or ''):find(',') then -- no group: keep it for the first one
+    at[5], rule = partitions, 'drop_oldest'
+    redis.call('HSET', key_of(topic), 'partitions', partitions)
   end
   groups = groups ~= at[6] and at[6] or ''
   if at[5] and message ~= '' then

@@ -167,10 +167,10 @@ class Deliveries:
         """End all pauses, also those to come."""
         settle(self.ended)
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         """As `Member.leave`."""
         self.end()
-        self._member.leave()
+        self._member.leave(is_tried=is_tried)
 
     def tries(self, before: int) -> Tries:
         """Begin to count the tries of a message that so many members have had *before*."""

@@ -157,7 +157,7 @@ class Lane:
         message = self.held[_name(batch)]
         return self._shared.member.count_try(message.batch, message.number + number)
 
-    def leave(self) -> None:
+    def leave(self, *, is_tried: bool = True) -> None:
         """Leave the messages to the other lanes. The last one leaves the group."""
         shared = self._shared
         shared.lanes.remove(self)
@@ -169,7 +169,7 @@ class Lane:
         if not shared.lanes:
             for place in list(shared.leases):
                 shared.drop(place)
-            shared.member.leave()
+            shared.member.leave(is_tried=is_tried)
 
 
 def _name(batch: Batch) -> tuple[int, int, int]:

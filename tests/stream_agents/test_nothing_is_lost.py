@@ -1,0 +1,243 @@
+"""Events are neither lost nor doubled when loops, tasks and workers end at awkward times."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+import pytest
+from worlds import in_one_world
+
+from effactor.errors import ActorStopped
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.stream_agents import App, Record, StreamT
+
+if TYPE_CHECKING:
+    from worlds import World
+
+    from effactor.topics._broker import Broker
+
+Connect: TypeAlias = "Callable[[], Broker]"
+
+CAPACITY = 10
+
+
+@pytest.fixture(params=["memory", "redis"])
+def connect(request: pytest.FixtureRequest) -> Connect:
+    """Return a function that returns the broker for one more worker."""
+    memory, model = MemoryBroker(capacity=CAPACITY), RedisModel()
+    return lambda: memory if request.param == "memory" else RedisBroker(model, capacity=CAPACITY)
+
+
+def hearing(app: App, name: str = "out") -> list[int]:
+    """Define an agent of the topic "out", and return the list of the events that it gets."""
+    heard: list[int] = []
+
+    @app.agent(app.topic("out"), name=name)
+    async def hears(stream: StreamT[int]) -> None:
+        async for value in stream:
+            heard.append(value)  # noqa: PERF401 - one by one
+
+    return heard
+
+
+async def test_the_event_in_which_a_loop_is_left_is_handled(world: World) -> None:
+    """Unless it cannot take effect: then it is a dead letter."""
+    app = App("loops")
+    seen = app.Table("seen")
+
+    @app.agent(name="reads")
+    async def reads(stream: StreamT[int]) -> None:
+        async for value in stream:
+            seen[value] = "header"
+            break
+        for _ in range(3):
+            with suppress(Exception):
+                async for value in stream:
+                    seen[value] = print if value == 3 else 1 // (value - 2)
+
+    async with app:
+        for value in range(5):
+            await reads.cast(value)
+        await asyncio.sleep(1)
+        assert dict(seen) == {0: "header", 1: -1, 4: 0}
+        assert len(app.connected().system.dead_letters) == 1
+
+
+@in_one_world
+async def test_a_merged_stream_belongs_to_the_agent(world: World, connect: Connect) -> None:
+    app, failures = App("merges", broker=connect()), [OSError()]
+    counts, other, heard = app.Table("counts", default=int), app.topic("other"), hearing(app)
+
+    @app.agent(name="reads", tries=2)
+    async def reads(stream: StreamT[int]) -> None:
+        async for value in other.stream() & stream:
+            counts[value] += 1 if value != 3 else 1 // 0
+            await app.topic("out").send(value=value)
+            if value == 1 and failures:
+                raise failures.pop()
+
+    for values in (range(5), range(5, 7)):
+        for value in values:  # while no worker runs
+            await other.send(value=value)
+        async with app:
+            await asyncio.sleep(10)
+            found = dict(counts)
+    assert heard == [0, 1, 2, 4, 5, 6]
+    assert found == dict.fromkeys(heard, 1)  # pyright: ignore[reportPossiblyUnboundVariable]
+
+
+async def test_the_tasks_of_a_failed_try_cannot_send(world: World) -> None:
+    app, failures, tasks = App("tasks"), [OSError()], list[asyncio.Task[None]]()
+    heard, out = hearing(app), app.topic("out")
+
+    async def later(value: int) -> None:
+        await asyncio.sleep(1)
+        await out.send(value=value)
+
+    @app.agent(name="splits")
+    async def splits(stream: StreamT[int]) -> None:
+        await out.send(value=0)  # which is no part of a try
+        async for value in stream:
+            tasks.append(asyncio.create_task(later(value)))
+            if failures:
+                raise failures.pop()
+            await tasks[-1]
+
+    async with app:
+        await splits.cast(1)
+        await asyncio.sleep(5)
+    assert heard == [0, 0, 1]
+    with pytest.raises(RuntimeError, match="the event that started this task has failed"):
+        await tasks[0]
+
+
+@in_one_world
+@pytest.mark.parametrize("how", ["plain", "group_by", "concurrency"])
+async def test_a_clean_stop_or_a_new_worker_uses_up_no_try(
+    world: World, connect: Connect, how: str
+) -> None:
+    got: list[int] = []
+
+    def source(stream: StreamT[int]) -> StreamT[int]:
+        return stream.group_by(str) if how == "group_by" else stream
+
+    def worker() -> App:
+        app, concurrency = App("stops", broker=connect()), 3 if how == "concurrency" else 1
+
+        @app.agent(app.topic("in", partitions=2), name="reads", tries=1, concurrency=concurrency)
+        async def reads(stream: StreamT[int]) -> None:
+            async for value in source(stream):
+                await asyncio.sleep(1)
+                got.append(value)
+
+        return app
+
+    async with worker() as first:
+        for value in range(18):
+            await first.agents["reads"].cast(value)
+        await asyncio.sleep(0.5)
+        async with worker():
+            await asyncio.sleep(1.2)
+    async with worker():
+        await asyncio.sleep(100)
+    assert set(got) == set(range(18))
+
+
+@in_one_world
+async def test_the_model_of_an_agent_without_a_topic_can_be_renamed(world: World) -> None:
+    broker, got = MemoryBroker(), list[object]()
+    old, new = App("shop", broker=broker), App("shop", broker=broker)
+
+    @old.agent(name="saves")
+    async def before(stream: StreamT[Order]) -> None: ...
+
+    @new.agent(name="saves")
+    async def after(stream: StreamT[Purchase]) -> None:
+        got.append(await anext(aiter(stream)))
+
+    await before.cast(Order(5))
+    await old.stop()
+    async with new:
+        await asyncio.sleep(1)
+    assert got == [Purchase(5)]
+
+
+class Order(Record):
+    cents: int
+
+
+class Purchase(Record):
+    cents: int
+
+
+@in_one_world
+@pytest.mark.parametrize(("within", "number"), [(120, 5), (None, 5), (None, 2 * CAPACITY)])
+async def test_a_list_comes_before_its_lease_ends_or_its_senders_block(
+    world: World, connect: Connect, within: float | None, number: int
+) -> None:
+    got: list[int] = []
+
+    def worker() -> App:
+        app = App("lists", broker=connect())
+
+        @app.agent(name="reads")
+        async def reads(stream: StreamT[int]) -> None:
+            async for values in stream.batch(1000, within=within):
+                got.extend(values)
+
+        return app
+
+    async with worker() as first, worker():
+        async with asyncio.timeout(10):
+            for value in range(number):
+                await first.agents["reads"].cast(value)
+        await asyncio.sleep(40)
+        assert got == list(range(number))
+
+
+@in_one_world
+@pytest.mark.parametrize("number", [3, CAPACITY + 3])
+async def test_a_topic_keeps_its_latest_events_for_its_first_agents(
+    world: World, connect: Connect, number: int
+) -> None:
+    async with App("sender", broker=connect()) as sender:
+        for value in range(number):
+            await sender.topic("out").send(value=value)
+        assert len(sender.connected().system.dead_letters) == max(0, number - CAPACITY)
+    app = App("reader", broker=connect())
+    one, other = hearing(app), hearing(app, "other")
+    async with app:
+        await asyncio.sleep(1)
+    assert one == other == list(range(number))[-CAPACITY:]
+
+
+async def test_put_waits_for_what_follows_the_yield(world: World) -> None:
+    app = App("tests")
+    counts = app.Table("counts", default=int)
+
+    @app.agent(name="counts")
+    async def reads(stream: StreamT[int]) -> AsyncIterator[int]:
+        async for value in stream:
+            yield value
+            await asyncio.sleep(0.01)
+            counts["a"] += value
+
+    async with reads.test_context() as agent:
+        assert (await agent.put(2), counts["a"]) == (2, 2)
+
+
+@in_one_world
+async def test_an_agent_that_exits_has_ended_for_good(world: World) -> None:
+    app, reported = App("exits"), list[Any]()
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.append(context))
+
+    @app.agent(name="exits")
+    async def exits(stream: StreamT[int]) -> None:
+        raise SystemExit(0)
+
+    with pytest.raises(ActorStopped, match="SystemExit"):
+        await app.serve(lambda _: None)
+    assert len(reported) == 1
