@@ -537,7 +537,7 @@ def test_wrong_credentials_are_named_and_none_are_shown(
         lambda: RedisBroker("sesame@host:6379"),
         lambda: RedisBroker("redis://ali:1234#sesame@host"),
         lambda: ActorSystem(broker=URL),
-        lambda: App("shop", broker=URL),
+        lambda: App("shop", broker=f"x{URL}"),
         lambda: RedisMailbox(RedisModel(), URL),
     ],
     ids=["bytes", "no scheme", "fragment", "system", "app", "name of a mailbox"],

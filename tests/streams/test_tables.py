@@ -318,9 +318,13 @@ def test_agents_that_change_a_key_at_once_lose_no_event(world: World) -> None:
     assert world.run(body) == 333
 
 
-def test_code_that_handles_joined_events_cannot_change_tables(world: World) -> None:
+def test_code_that_handles_joined_events_cannot_change_tables(
+    world: World, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Only the last pair counts: it comes of one event, whose partner was handled before."""
     bank = Bank(lambda a, b: Both(a, b).join("time", within=1000, time="time"))
-    assert world.run(bank.run) == {}
+    assert world.run(bank.run) == {"all": 1}
+    assert "this code handles several events together" in caplog.text
 
 
 def test_two_processes_count_each_event_once_in_any_order() -> None:
