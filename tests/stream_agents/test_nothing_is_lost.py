@@ -86,7 +86,7 @@ async def test_a_merged_stream_belongs_to_the_agent(world: World, connect: Conne
             await asyncio.sleep(10)
             found = dict(counts)
     assert heard == [0, 1, 2, 4, 5, 6]
-    assert found == dict.fromkeys(heard, 1)  # pyright: ignore[reportPossiblyUnboundVariable]
+    assert found == dict.fromkeys(heard, 1)
 
 
 async def test_the_tasks_of_a_failed_try_cannot_send(world: World) -> None:
