@@ -308,7 +308,7 @@ def test_a_send_is_stored_after_the_server_has_lost_its_keys(
 
 
 @pytest.mark.parametrize("in_memory", [False, True])
-def test_without_a_group_nothing_is_stored_unless_the_app_has_an_agent(
+def test_a_send_begins_only_the_groups_of_the_agents_of_its_app(
     brokers: Brokers, *, in_memory: bool
 ) -> None:
     async def main() -> Any:
@@ -328,7 +328,8 @@ def test_without_a_group_nothing_is_stored_unless_the_app_has_an_agent(
             return groups, await handled.get()
 
     assert run(main()) == ([("read", "shop-reads", 0, 1)], 1)
-    assert brokers.server.do("EXISTS", f"{brokers.prefix}topic:unread:0") == b":0"
+    kept = brokers.server.do("XLEN", f"{brokers.prefix}topic:unread:0")  # for its first group
+    assert kept == (b":0" if in_memory else b":1")
 
 
 def test_a_subscriber_that_comes_later_hears_a_topic_with_a_group(brokers: Brokers) -> None:
