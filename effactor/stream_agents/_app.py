@@ -19,7 +19,7 @@ from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._instances import types_of, yields
-from effactor.stream_agents._keys import is_key_type
+from effactor.stream_agents._keys import check_key_type
 from effactor.stream_agents._system import AppSystem
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._timers import Call, cron, every
@@ -129,10 +129,7 @@ class App:
             TypeError: If there is no name, or *key_type* is something else.
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
-        if key_type is not None and not is_key_type(key_type):
-            where = f"app.topic{names}"
-            what = "str, int, a tuple type or a model"
-            raise TypeError(f"{where}: key_type must be {what}, got {quoted(key_type)}")
+        check_key_type(f"app.topic{names}", key_type)
         return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
 
     @overload

@@ -4,6 +4,7 @@ What follows a failure depends on the events that the function had taken and not
 
 - Several: nobody knows which one is bad. They come again at once, one by one, and no try counts.
 - One: its sender gets the error. Without a sender it comes again, until it is a dead letter.
+  If `on_window_close` has failed, that window is given up instead, and the event comes again.
 - None: the function cannot start, perhaps for want of its database. It is called again for ever.
   Only errors of the broker use up the tries, because a member that it has ended never recovers.
   `OutOfOrder` ends the agent at once.
@@ -19,7 +20,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
-from effactor.stream_agents._timed_stores import WrongTime
+from effactor.stream_agents._stores import Outdated
+from effactor.stream_agents._timed_stores import WindowFailed, WrongTime
 from effactor.streams._stream import HANDLED
 
 if TYPE_CHECKING:
@@ -99,13 +101,17 @@ class Attempts:
         for other in busy[1:]:
             other.singly = other.taken
             other.go_back()
+        if isinstance(error, Outdated):  # no fault of the event
+            intake.go_back()
+            return
         if number > 1 and intake.handled >= intake.singly:
             text = "%s: %d events failed together, and are tried one by one: %s"
             log.warning(text, self.name, number, quoted(error))
             intake.singly = intake.taken
             intake.go_back()
             return
-        if intake.fail(error) and events:  # their senders decide whether to ask again
+        # Their senders decide whether to ask again.
+        if not isinstance(error, WindowFailed) and intake.fail(error) and events:
             intake.acknowledge(intake.taken)
             return
         first = events[0][1].id_of(events[0][2]) if events else intake.handled
@@ -128,4 +134,8 @@ class Attempts:
         if not events:
             raise error
         self._failed_at = None  # the event keeps its id if it is sent again
-        intake.give_up(self.name, self._tries.reason)
+        if isinstance(error, WindowFailed):
+            error.give_up()
+            intake.go_back()
+        else:
+            intake.give_up(self.name, self._tries.reason)

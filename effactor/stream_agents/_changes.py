@@ -2,22 +2,30 @@
 
 from __future__ import annotations
 
+from asyncio import sleep
 from collections import defaultdict
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
 from effactor.stream_agents._handling import Handling
-from effactor.stream_agents._stores import Draft, Store, Write
+from effactor.stream_agents._stores import Draft, Outdated, Store, Write
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor_interpreters.runtime.messages.dead_letters import LATE
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from datetime import datetime
 
+    from effactor.stream_agents._intake import Intake
     from effactor.stream_agents._timed_stores import TimedStore, Timing, Windowed
     from effactor.topics._broker import Batch
+    from effactor.topics._topic import Topic
+
+_POLL: Final = 0.002
+"""Seconds between two looks at an entry whose answer an event waits for."""
 
 
 @final
@@ -26,6 +34,8 @@ class Changes(Handling):
 
     is_tick: bool = False  # then there is no event, and tables only remove what has ended
     is_reporting: bool = False  # from the first call of an `on_window_close` on
+    _sent: list[Any] | None = None  # its outputs, once the stores have their entries
+    _awaited: Sequence[Write] = ()  # of other origins, which the broker must store first
     late: Store | None = None  # for which all its windows have closed
 
     def __init__(
@@ -45,14 +55,27 @@ class Changes(Handling):
         self.source: Final = source
         self.drafts: Final[defaultdict[Store, Draft]] = defaultdict(Draft)
         self.timings: Final[dict[Windowed, Timing]] = {}
+        self.unreported: Final[list[str]] = []  # why, for each window that is given up
         self.is_alone: Final[bool] = current() is None
         super().__init__()
+
+    @cached_property
+    def origin(self) -> str:
+        """Its consumer group and its topic. These decide which keys are in which partition."""
+        topic = self.intake.topic
+        return _origin(self.intake, topic.parts[topic.topics.index(self._place[1].topic)])
+
+    def reads(self, origin: str) -> bool:
+        """Tell whether the app still handles events of an origin, and does not send them on."""
+        loops: Any = self.intake.system.topics.loops  # not all of them are intakes
+        last = (each for each in loops if getattr(each, "next", each) is None)
+        return any(origin == _origin(each, part) for each in last for part in each.topic.parts)
 
     def tick(self, stores: list[TimedStore]) -> None:
         """Let it stand for the time that has passed in the tables of its group."""
         self.is_tick = True
         for store in stores:
-            if store.groups.get(self.partition) == self.intake.group:
+            if store.partitions(self.intake):
                 self.drafts[store] = Draft()
                 store.time_of(self)
 
@@ -60,8 +83,9 @@ class Changes(Handling):
     def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
         prepare = self.intake.system.topics.broker.prepare
+        write = partial(Write, intake=self.intake, origin=self.origin)
         return [
-            Output(prepare(store.changelog, entry, key), Write(store, key, entry))
+            Output(prepare(store.changelog, entry, key), write(store, key, entry))
             for store in self.drafts
             for key, entry in store.new_entries(self).items()
         ]
@@ -70,16 +94,22 @@ class Changes(Handling):
     def count(self) -> None:
         if self.is_over or (self.timings and not self.is_reporting and self._reporting()):
             return
-        outputs = self.check()
-        for _, write in outputs:
-            write.store.send(write)
-        self.outputs += outputs
+        if self._sent is None:
+            self._sent = self.check()
+            before = [write.store.send(write) for _, write in self._sent]
+            self._awaited = [write for write in before if write.origin != self.origin]
+        if self._awaited:
+            return
+        self.outputs += self._sent
         self.is_over = True
         for store, timing in self.timings.items():
             if self.drafts[store].changed():
                 store.clocks[self.intake.group].learn(self, timing.time)
+        member, batch, number = self._place
+        if self.unreported:
+            reason = "; ".join(self.unreported)
+            member.give_up(batch, number, self.event, self.intake.group, reason)
         if self.late is not None:
-            member, batch, number = self._place
             reason = "it is late: its windows have closed"
             member.give_up(batch, number, self.event, f"table {self.late.name}", reason, LATE)
 
@@ -88,10 +118,30 @@ class Changes(Handling):
 
     @override
     async def finish(self) -> None:
+        for write in self._awaited:
+            while write.is_stored is None:
+                write.intake.acknowledge(write.intake.handled, at_once=True)
+                await sleep(_POLL if write.is_stored is None else 0)
+            if not write.is_stored:
+                raise Outdated
+        if self._awaited:
+            self._awaited = ()
+            return
         HANDLED.set(self)
         self.is_reporting = True
         for store in self._reporting():
             await store.report(self)
+
+    @override
+    def forget(self) -> None:
+        for _, write in () if self.is_over else self._sent or ():
+            write(is_stored=False)
+        super().forget()
+
+
+def _origin(intake: Intake, topic: Topic[Any]) -> str:
+    partitions = intake.system.topics.broker.count_partitions(topic)
+    return f"{intake.group} from {topic.name}[{partitions}]"
 
 
 def current() -> Changes | None:

@@ -72,12 +72,12 @@ async def _pass_time(stages: list[Intake], stores: list[TimedStore], *, ticks: b
     for clock in clocks.values():
         clock.earliest = None
     await asyncio.sleep(_IDLE)
-    if any(s.due(group, noted[s]) for s in stores if ticks or clocks[s].floor < noted[s]):
+    if any(s.due(stages[-1], noted[s]) for s in stores if ticks or clocks[s].floor < noted[s]):
         for stage in stages:
             await _catch_up(stage)
         for store, clock in clocks.items():
             clock.floor = max(clock.floor, min(noted[store], clock.earliest or noted[store]))
-    return sorted({each for s in stores if ticks for each in s.due(group, clocks[s].floor)})
+    return sorted({each for s in stores if ticks for each in s.due(stages[-1], clocks[s].floor)})
 
 
 async def _groups(intake: Intake) -> list[Group]:

@@ -21,6 +21,13 @@ def is_key_type(kind: Any) -> bool:
     return has_fields or (isclass(cls) and issubclass(cls, str | int | tuple))
 
 
+def check_key_type(where: str, kind: Any) -> None:
+    """Refuse an argument `key_type` that is given, and no type of keys."""
+    if kind is not None and not is_key_type(kind):
+        what = "str, int, a tuple type or a model"
+        raise TypeError(f"{where}: key_type must be {what}, got {quoted(kind)}")
+
+
 def key_text(where: str, key: Any) -> Key:
     """Return what a broker gets for a key. Equal keys have the same text."""
     if isinstance(key, str | int):

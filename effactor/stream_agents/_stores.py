@@ -8,6 +8,11 @@ changelog, a compact topic, and a process that starts reads it first.
 - Until the broker has answered, the store remembers what the broker has of these keys, and goes
   back to that if the answer is no. An entry that it hears meanwhile is what the broker has: a
   broker delivers a process's own entries before it answers, or never.
+- A key belongs to the partition that has changed it, while the app still reads that partition's
+  origin. So another one takes it over when `group_by` or partitions are added, or a name changes.
+- A broker keeps the order of acknowledgements only within an origin. So an event that builds on an
+  entry of another origin is acknowledged when the broker has stored that entry.
+- Nothing orders two origins in two workers. The worker whose entry is overwritten reports that.
 
 Rejected: the offset of the last event in each entry, to ignore an event that comes again. An event
 whose entries are stored never comes again, and a topic that was created anew would be ignored.
@@ -21,8 +26,10 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal
 from operator import ne
 from typing import TYPE_CHECKING, Any, Final, Generic, final
+from uuid import uuid4
 
 from effactor._quoting import quoted
+from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.stream_agents._keys import key_from, key_text
 from effactor.topics._codecs import Encoded
@@ -31,6 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from effactor.stream_agents._changes import Changes
+    from effactor.stream_agents._intake import Intake
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.system.system import System
 
@@ -38,6 +46,10 @@ NONE: Final[Any] = object()
 """Stands for the value of a key that has none."""
 
 _FIXED: Final = {int, str, float, bool, type(None), bytes, Decimal, datetime, date, timedelta}
+
+
+class Outdated(RuntimeError):
+    """An event has read an entry that the broker has refused, or the next worker has replaced."""
 
 
 def can_change(value: Any) -> bool:
@@ -60,12 +72,16 @@ class Entry(Generic[V]):
     Attributes:
         value: Its value.
         partition: The partition whose events change it.
+        origin: The consumer group and the topic of that partition, from `Changes.origin`.
+        worker: The process that has changed it.
         group: The consumer group that has changed it.
         time: The time of the event that has changed it.
     """
 
     value: V
     partition: int
+    origin: str = ""
+    worker: str = ""
     group: str = ""
     time: datetime | None = None
 
@@ -79,6 +95,7 @@ class Draft:
     def __init__(self) -> None:
         self.values: Final[dict[Key, Any]] = {}  # `NONE` removes a key
         self.lent: Final[dict[Key, tuple[Any, Any]]] = {}  # a value, and the copy that code has got
+        self.missing: Final[dict[Key, None]] = {}  # those of them that are defaults
         self.read: Final[dict[Key, Any]] = {}  # the entries that it has seen first
         self.growth: int = 0  # of the number of keys, by `values`
 
@@ -97,8 +114,12 @@ class Write:
     store: Store
     key: Key
     entry: Any
+    intake: Intake
+    origin: str
+    is_stored: bool | None = None  # until the broker has answered
 
     def __call__(self, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
+        self.is_stored = is_stored
         self.store.settle(self, is_stored=is_stored)
 
 
@@ -116,6 +137,7 @@ class Store:
     name: str
     changelog: Topic[Any]
     default: Callable[[], Any] | None
+    value_type: Any
     key_type: Any
 
     def __post_init__(self) -> None:
@@ -128,6 +150,8 @@ class Store:
         """Forget all entries."""
         self.entries: dict[Key, Any] = {}
         self._pending: dict[Key, _Pending] = {}
+        self._worker = ""  # from the end of `restore` on
+        self._rivals: set[str] = set()  # the origins in other workers that have been reported
 
     # ------------------------------------------------------------ the changelog
 
@@ -139,6 +163,7 @@ class Store:
         self._early, self.system = None, system
         for key, entry in (*latest.items(), *early):
             self.receive(key, entry)
+        self._worker = uuid4().hex[:12]
 
     def receive(self, key: Key, entry: Any) -> None:
         """Take an entry of the changelog, which may be `Encoded`."""
@@ -146,19 +171,38 @@ class Store:
             self._early.append((key, entry))
             return
         if isinstance(entry, Encoded):
-            entry = self.changelog.codec.decode(entry)
+            try:
+                entry = self.changelog.codec.decode(entry)
+            except Undecodable as error:
+                hint = "let type= accept its stored values, or give the table a new name"
+                raise Undecodable(*entry[:2], f"{self.where}: {error.reason}; {hint}") from None
+        old = self.entries.get(key)
+        if type(old) is type(entry) is Entry and "" != self._worker == old.worker != entry.worker:
+            self._report(key, old.origin, entry.origin)
         if pending := self._pending.get(key):
             pending.stored, pending.is_heard = entry, True
         else:
             self.put(key, entry)
 
-    def send(self, write: Write) -> None:
-        """Take an entry that the broker is to get, so that the next event sees it already."""
-        if pending := self._pending.get(write.key):
-            pending.last = write
-        else:
-            self._pending[write.key] = _Pending(self.entries.get(write.key), write)
+    def _report(self, key: Key, here: str, there: str) -> None:
+        if here != there and there not in self._rivals:
+            self._rivals.add(there)
+            self.started().log.error(
+                "%s: changes can be lost: %s changes the key %s in this worker, and %s in another; "
+                "let one agent read all these topics, with stream.group_by(...), or run one worker",
+                *(self.where, here, quoted(key), there),
+            )
+
+    def send(self, write: Write) -> Write:
+        """Take an entry that the broker is to get, so that the next event sees it already.
+
+        Returns:
+            The write of its key before it that has no answer yet, or else itself.
+        """
+        pending = self._pending.setdefault(write.key, _Pending(self.entries.get(write.key), write))
+        before, pending.last = pending.last, write
         self.put(write.key, write.entry)
+        return before
 
     def settle(self, write: Write, *, is_stored: bool) -> None:
         """Learn that the broker has an entry that was sent, or has refused it."""
@@ -191,14 +235,16 @@ class Store:
     def text_of(self, key: Any) -> Key:
         """Return the changelog's key. A string that looks like JSON gets a space before it."""
         if isinstance(key, str):
-            return f" {key}" if key[:1] in "[{ " else key
+            return f" {key}" if key[:1] in "[{ -0123456789" else key
+        if isinstance(key, int):
+            return int(key)  # also of `True`, and of an enum
         text = key_text(self.where, key)
-        if isinstance(text, str) and text not in self.entries and not self._returns(text, key):
+        if text not in self.entries and not self._returns(text, key):
             what = f"the key {quoted(key)} would not be equal to itself after a restart"
             raise TypeError(f"{self.where}: {what}; give its type with app.Table(key_type=...)")
         return text
 
-    def _returns(self, text: str, key: Any) -> bool:
+    def _returns(self, text: Key, key: Any) -> bool:
         try:
             return bool(self.key_of(text) == key)
         except ValueError:
@@ -227,7 +273,7 @@ class Store:
         elif self.default is None:
             return NONE
         else:
-            value = self.default()
+            value, entry = self.default(), None
         if not can_change(value):
             return value
         copy = deepcopy(value)
@@ -236,6 +282,8 @@ class Store:
             hint = "use a Record or a dataclass, or define __eq__"
             raise TypeError(f"{self.where}: {quoted(value)}: {what}; {hint}")
         draft.lent[key] = value, copy
+        if entry is None:
+            draft.missing[key] = None
         return copy
 
     def has(self, changes: Changes | None, key: Key) -> bool:
@@ -251,9 +299,12 @@ class Store:
 
     def size(self, changes: Changes | None) -> int:
         """Count the keys that have a value."""
-        visible, draft = self.visible(), Draft() if changes is None else changes.drafts[self]
-        added = (k for k in draft.lent if k not in visible or k in draft.values)
-        return max(0, len(visible) + draft.growth + sum(1 for key in added if ne(*draft.lent[key])))
+        if changes is None:
+            return len(self.visible())
+        draft = changes.drafts[self]
+        for key in [key for key in draft.missing if ne(*draft.lent[key])]:
+            self.change(changes, key, draft.lent[key][1])  # so that it is not compared again
+        return max(0, len(self.visible()) + draft.growth)
 
     def change(self, changes: Changes, key: Key, value: Any) -> None:
         """Let an event change the value of a key, or remove it with `NONE`."""
@@ -263,6 +314,7 @@ class Store:
         draft.growth += (value is not NONE) - had
         draft.values[key] = value
         draft.lent.pop(key, None)
+        draft.missing.pop(key, None)
 
     def check(self, changes: Changes, key: Key) -> None:
         """Make sure that an event may change a key."""
@@ -278,7 +330,7 @@ class Store:
                 "join; send the result to a topic, and change the table in an agent of that topic"
             )
         old = self.entries.get(key)
-        if old is not None and old.partition != changes.partition:
+        if old is not None and old.partition != changes.partition and changes.reads(old.origin):
             # They are handled at the same time, and one would overwrite what the other has done.
             raise ValueError(
                 f"{self.where}: events of partitions {old.partition} and {changes.partition} "
@@ -295,9 +347,22 @@ class Store:
                 self.check(changes, key)
             old = self.entries.get(key)
             if (read := draft.read.get(key, old)) is not old and read != old:
-                raise RuntimeError(
+                raise (Outdated if (old or read).origin == changes.origin else RuntimeError)(
                     f"{self.where}: another agent has changed {quoted(key)} while this event was "
                     "handled; change a key in only one agent, or try again"
                 )
-            entries[key] = None if value is NONE else Entry(value, changes.partition)
+            entries[key] = None if value is NONE else self._entry(changes, value)
         return entries
+
+    def _entry(self, changes: Changes, value: Any) -> Entry[Any]:
+        """Return the entry as a restart would read it. It shares no object with the agent."""
+        entry = Entry(value, changes.partition, changes.origin, self._worker)
+        kind, codec = type(value), self.changelog.codec
+        if kind in _FIXED and self.value_type in (kind, Any):
+            return entry
+        entry = codec.decode(codec.encode(entry))
+        if kind not in _FIXED and type(entry.value) is not kind:
+            what = f"a {kind.__name__} would be a {type(entry.value).__name__} after a restart"
+            hint = "store that, or declare the type with app.Table(type=...)"
+            raise Unencodable(value, f"{self.where}: {what}; {hint}")
+        return entry

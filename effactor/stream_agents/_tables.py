@@ -7,17 +7,21 @@ together with its acknowledgement, so it counts once.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, MutableMapping
+from contextlib import suppress
+from copy import deepcopy
 from dataclasses import replace
 from datetime import datetime, timedelta
-from inspect import isclass
+from inspect import isclass, signature
 from typing import TYPE_CHECKING, Any, Generic, final, get_origin, overload
 
 from typing_extensions import TypeVar, override
 
 from effactor._arguments import check_callable, check_type, number
 from effactor._quoting import quoted
+from effactor._type_hints import unaliased
 from effactor.programs._structure import a_function
 from effactor.stream_agents._changes import Changes, current
+from effactor.stream_agents._keys import check_key_type
 from effactor.stream_agents._stores import NONE, Entry, Store, can_change
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
 from effactor.streams._windows import LONGEST, Windows
@@ -193,22 +197,34 @@ class WindowedTable(Collection[Any], Generic[V]):
         return changes, {start: store.slot(text, start) for start in store.timing(changes).starts}
 
     def windows(self, key: Any) -> dict[datetime, V]:
-        """Return the values of a key in all open windows, by the start of the window."""
-        store = self._store
-        slots = store.open_windows().get(store.text_of(key), {})
-        return {start: store.entries[slots[start]].value for start in sorted(slots)}
+        """Return copies of the values of a key in all open windows, by the start of the window."""
+        store, changes, slots = self._store, current(), self._open(key)
+        return {start: deepcopy(store.get(changes, slots[start])) for start in sorted(slots)}
+
+    def _open(self, key: Any) -> dict[datetime, Key]:
+        store, changes, text = self._store, current(), self._store.text_of(key)
+        starts = changes.timings[store].starts if changes and store in changes.timings else ()
+        own = {
+            start: slot for start in starts if store.has(changes, slot := store.slot(text, start))
+        }
+        return store.open_windows().get(text, {}) | own
+
+    def _added(self) -> list[Key]:
+        store, changes, known = self._store, current(), self._store.open_windows()
+        texts = map(store.text_in, changes.drafts[store].changed() if changes else ())
+        return [text for text in dict.fromkeys(texts) if text not in known]
 
     @override
     def __contains__(self, key: Any) -> bool:
-        return self._store.text_of(key) in self._store.open_windows()
+        return bool(self._open(key))
 
     @override
     def __iter__(self) -> Iterator[Any]:
-        return map(self._store.key_of, list(self._store.open_windows()))
+        return map(self._store.key_of, [*self._store.open_windows(), *self._added()])
 
     @override
     def __len__(self) -> int:
-        return len(self._store.open_windows())
+        return len(self._store.open_windows()) + len(self._added())
 
     @override
     def __repr__(self) -> str:
@@ -290,6 +306,14 @@ class Tables:
         if windows is not None and expires is not None:
             hint = "to keep a window for longer, write tumbling(..., late=...)"
             raise ValueError(f"{where}: expires is for tables without windows; {hint}")
+        with suppress(ValueError):  # a function in C may not tell its parameters
+            try:
+                signature(on_window_close or print).bind("key", "start", "value")
+            except TypeError as error:
+                what = "on_window_close must take the key, the start and the value of a window"
+                raise TypeError(f"{where}: {what} ({error})") from None
+        check_key_type(where, key_type)
+        check_callable(where, "type", get_origin(type) or unaliased(type), "a type", optional=True)
         if type is None:
             type = default if isclass(default) or get_origin(default) else Any  # noqa: A001
         if name in [store.name for store in self._stores.values()]:
@@ -300,7 +324,7 @@ class Tables:
         changelog = topic(f"{self._app}-{name}-{suffix}", of[kind] | datetime | None, compact=True)
         hint = f"declare the type of its values, as in app.Table({name!r}, type=list[Order])"
         changelog = replace(changelog, codec=changelog.codec.with_hint(hint), external=True)
-        common = name, changelog, default, key_type
+        common = name, changelog, default, type, key_type
         store: Store
         if windows is not None:
             store = Windowed(*common, windows, on_window_close)

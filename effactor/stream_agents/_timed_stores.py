@@ -15,11 +15,13 @@ from collections import OrderedDict, defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from typing_extensions import override
 
+from effactor._quoting import quoted
 from effactor.stream_agents._stores import Entry, Store, Write
 from effactor.streams._windows import moment
 
@@ -27,15 +29,24 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.stream_agents._changes import Changes
+    from effactor.stream_agents._intake import Intake
     from effactor.streams._windows import Windows
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System
 
 _NEVER: Final = datetime.min.replace(tzinfo=UTC)
+_RECENT: Final = range(2010, 2040)
+"""Years that count as past if the present is before them, as in a simulation: for test data."""
 
 
 class WrongTime(ValueError):
     """The time of an event cannot be right. Another try would not help."""
+
+
+class WindowFailed(Exception):
+    """`on_window_close` has raised its cause. After the last try, only the window is given up."""
+
+    give_up: Callable[[], None]
 
 
 class TimedStore(Store, ABC):
@@ -71,9 +82,20 @@ class TimedStore(Store, ABC):
         """Return the time of an event."""
         return changes.time
 
-    def due(self, group: str, clock: datetime) -> list[int]:
-        """List the partitions in which a group has something to remove at an event time."""
-        return [at for at, its in self.groups.items() if its == group and self.is_due(at, clock)]
+    def partitions(self, intake: Intake, number: int | None = None) -> list[int]:
+        """List the partitions whose entries an agent removes, or its partition of this *number*.
+
+        Once it has changed the table, it takes over those of groups and partitions that are gone.
+        """
+        if intake.group not in self.groups.values():
+            return [] if number is None else [number]
+        live, size = [getattr(it, "group", "") for it in intake.system.topics.loops], _size(intake)
+        own = [at for at, its in self.groups.items() if its == intake.group or its not in live]
+        return own if number is None else sorted({number, *(a for a in own if a % size == number)})
+
+    def due(self, intake: Intake, clock: datetime) -> list[int]:
+        """List the partitions in which an agent has something to remove at an event time."""
+        return [at % _size(intake) for at in self.partitions(intake) if self.is_due(at, clock)]
 
     @abstractmethod
     def removals(self, changes: Changes) -> dict[Key, Any]:
@@ -123,7 +145,8 @@ class Expiring(TimedStore):
 
     @override
     def removals(self, changes: Changes) -> dict[Key, Any]:
-        return self._gone[changes.partition]
+        partitions = self.partitions(changes.intake, changes.partition)
+        return {key: None for at in partitions for key in self._gone[at]}
 
     @override
     def is_due(self, partition: int, clock: datetime) -> bool:
@@ -183,6 +206,7 @@ class Windowed(TimedStore):
         # The keys of the changelog, by the key of the table and by partition.
         self._by_key: dict[Key, dict[datetime, Key]] = {}
         self._by_start: defaultdict[int, dict[datetime, dict[Key, Key]]] = defaultdict(dict)
+        self.given_up: dict[Key, str] = {}  # why, for windows whose `on_close` has had its tries
         self._shown = _NEVER  # the oldest start in `_by_key`, for windows of the world's time
 
     @property
@@ -196,15 +220,20 @@ class Windowed(TimedStore):
         mark = "#" if isinstance(text, int) else "/"
         return f"{start.isoformat(timespec='microseconds')}{mark}{text}"
 
+    @staticmethod
+    def text_in(slot: Any) -> Key:
+        """Return the text that `slot` has got."""
+        return int(slot[33:]) if slot[32] == "#" else str(slot[33:])
+
     @override
     def put(self, key: Key, entry: Any) -> None:
         old, slot = self.entries.get(key), str(key)
         super().put(key, entry)
         if slot.startswith("open") or (old and entry and old.partition == entry.partition):
             return
-        start = datetime.fromisoformat(slot[:32])
-        text = int(slot[33:]) if slot[32] == "#" else slot[33:]
+        start, text = datetime.fromisoformat(slot[:32]), self.text_in(slot)
         if old is not None:
+            self.given_up.pop(key, None)
             _discard(self._by_start[old.partition], start, text)
             _discard(self._by_key, text, start)
         if entry is not None:
@@ -223,15 +252,18 @@ class Windowed(TimedStore):
         now = self.started().world.now()
         if self.windows.time is None and (oldest := self.windows.oldest_open(now)) > self._shown:
             self._shown = oldest  # also if no event has closed the others yet
-            for partition in self._by_start:
-                for text, start in self._before(partition, oldest):
-                    _discard(self._by_key, text, start)
+            for text, start in self._before(list(self._by_start), oldest):
+                _discard(self._by_key, text, start)
         return self._by_key
 
-    def _before(self, partition: int, oldest: datetime) -> list[tuple[Key, datetime]]:
-        windows = self._by_start[partition]
-        starts = sorted(start for start in windows if start < oldest)
-        return [(text, start) for start in starts for text in windows[start]]
+    def _before(self, partitions: list[int], oldest: datetime) -> list[tuple[Key, datetime]]:
+        windows = self._by_start
+        starts = sorted((start, at) for at in partitions for start in windows[at] if start < oldest)
+        return [(text, start) for start, at in starts for text in windows[at][start]]
+
+    def _closed(self, changes: Changes) -> list[tuple[Key, datetime]]:
+        partitions = self.partitions(changes.intake, changes.partition)
+        return self._before(partitions, self.timing(changes).oldest)
 
     def timing(self, changes: Changes) -> Timing:
         """Place an event in time."""
@@ -259,7 +291,8 @@ class Windowed(TimedStore):
             time = moment(self.where, value)
         except ValueError as error:
             raise WrongTime(*error.args) from None
-        if time - changes.time > self.windows.ahead:
+        is_past = changes.time.year < _RECENT.start and time.year in _RECENT
+        if time - max(changes.time, self.latest) > self.windows.ahead and not is_past:
             raise WrongTime(
                 f"{self.where}: the event's time {time} is more than {self.windows.ahead} after "
                 f"the present, {changes.time}; correct the sender's clock, or increase ahead=..."
@@ -277,31 +310,43 @@ class Windowed(TimedStore):
     def closes(self, changes: Changes) -> bool:
         """Tell whether an event moves the clock of its partition past the end of a window."""
         if self.timing(changes).oldest <= self._oldest(changes):
-            return False
+            return changes.is_tick and bool(self._closed(changes))  # which it has taken over
         return changes.is_tick or bool(changes.drafts[self].changed())
 
     @override
     def removals(self, changes: Changes) -> dict[Key, Any]:
         if not self.closes(changes):
             return {}
-        oldest = self.timing(changes).oldest
-        closed = dict.fromkeys(self.slot(*each) for each in self._before(changes.partition, oldest))
-        return {**closed, f"open {changes.partition}": oldest}
+        closed = dict.fromkeys(self.slot(*each) for each in self._closed(changes))
+        return {**closed, f"open {changes.partition}": self.timing(changes).oldest}
 
     async def report(self, changes: Changes) -> None:
         """Call `on_window_close` for each window that an event closes, the oldest first."""
         assert self.on_close is not None
-        for text, start in self._before(changes.partition, self.timing(changes).oldest):
-            value = deepcopy(self.entries[self.slot(text, start)].value)  # the event may fail
-            made = self.on_close(self.key_of(text), start, value)
-            if isawaitable(made):
-                await made
+        for text, start in self._closed(changes):
+            key, slot = self.key_of(text), self.slot(text, start)
+            if slot in self.given_up:
+                changes.unreported.append(self.given_up[slot])
+                continue
+            value = self.entries[slot].value
+            try:
+                if isawaitable(made := self.on_close(key, start, deepcopy(value))):  # it may fail
+                    await made
+            except Exception as error:
+                call = f"on_window_close({quoted(key)}, {start}, {quoted(value)})"
+                failed = WindowFailed(f"{self.where}: {call} failed with {quoted(error)}")
+                failed.give_up = partial(self.given_up.update, {slot: str(failed)})
+                raise failed from error
 
     @override
     def is_due(self, partition: int, clock: datetime) -> bool:
         clock = self.started().world.now() if self.windows.time is None else clock
         starts = self._by_start[partition]
         return bool(starts) and not self.windows.is_open(min(starts), clock)
+
+
+def _size(intake: Intake) -> int:
+    return max(map(intake.system.topics.broker.count_partitions, intake.topic.parts))
 
 
 def _discard(groups: dict[Any, dict[Any, Key]], group: Any, member: Any) -> None:

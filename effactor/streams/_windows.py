@@ -97,14 +97,14 @@ class Windows:
 
 
 def tumbling(
-    size: float, *, time: Field | None = None, late: float = 0, ahead: float = 3600
+    size: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
 ) -> Windows:
     """Create windows that do not overlap. The arguments are those of `hopping`."""
     return _windows("tumbling", size, size, time, late, ahead)
 
 
 def hopping(
-    size: float, step: float, *, time: Field | None = None, late: float = 0, ahead: float = 3600
+    size: float, step: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
 ) -> Windows:
     """Create windows that overlap.
 
@@ -115,8 +115,9 @@ def hopping(
             `datetime` with a time zone, or the seconds since 1970. None for the time when the event
             was received.
         late: Seconds that a window stays open after its end, in event time.
-        ahead: Seconds by which the time of an event may be after the present. An event with a later
-            time is a dead letter, because it would close the windows of all others.
+        ahead: Seconds by which the time of an event may be after the present, or after the
+            latest time in the table if that is later. An event with a later time is a dead letter,
+            because it would close the windows of all others.
 
     Raises:
         ValueError: If a length is out of range.

@@ -303,6 +303,10 @@ class Broker(ABC):
         """
         return topic, message, key, partition
 
+    def count_partitions(self, topic: Topic[Any]) -> int:
+        """Return how many partitions a topic has that this process reads, as far as it knows."""
+        return topic.partitions
+
     @abstractmethod
     def attach(self, listener: Listener) -> Callable[[], None]:
         """Deliver all new messages to a listener.

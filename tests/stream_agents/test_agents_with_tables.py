@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
+from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 import pytest
+from worlds import Simulated
 
+from effactor.errors import Undecodable, Unencodable
+from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import topic
 
@@ -360,3 +364,132 @@ def test_what_the_broker_does_not_have_yet_is_not_overwritten(world: World) -> N
             return dict(sums)
 
     assert world.run(body) == {"a": 1010}
+
+
+async def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
+    app = App("bank")
+    sums = app.Table("sums", default=int)
+
+    @app.agent(app.topic("amounts", partitions=2), name="books")
+    async def books(stream: StreamT[int]) -> AsyncIterator[None]:
+        async for amount in stream:
+            sums["a"] += amount
+            yield
+
+    async with app:
+        await books.ask(1, partition=0)
+        with pytest.raises(ValueError, match=r"partitions 0 and 1 change the key 'a'.*group_by"):
+            await books.ask(1, partition=1)
+
+
+def bank(broker: Any, *agents: str) -> Any:
+    """Return an app whose agents add the amounts of their topics to one key, and its table."""
+    app = App("bank", broker=broker)
+    sums = app.Table("sums", default=int)
+
+    async def books(stream: StreamT[int]) -> None:
+        async for amount in stream:
+            sums["a"] += amount
+
+    for names in agents:
+        app.agent(app.topic(*names), name=names)(books)
+    return app, sums
+
+
+@pytest.mark.parametrize("agents", [["xy"], ["x", "y"]], ids=["two topics", "two agents"])
+def test_two_origins_in_one_worker_reach_the_changelog_in_order(agents: list[str]) -> None:
+    async def body(_: ActorSystem) -> int:
+        app, sums = bank(RedisBroker(RedisModel()), *agents)
+        async with app:
+            for _time in range(40):
+                await asyncio.gather(*(app.topic(name).send(value=1) for name in "xy"))
+            await asyncio.sleep(5)
+        async with app:
+            return int(sums["a"])
+
+    assert [Simulated(seed).run(body) for seed in range(3)] == [80] * 3
+
+
+def test_two_origins_in_two_workers_are_reported(caplog: pytest.LogCaptureFixture) -> None:
+    async def body(_: ActorSystem) -> None:
+        broker = MemoryBroker()
+        (first, _x), (second, _y) = bank(broker, "x"), bank(broker, "y")
+        async with first, second:
+            for name in "xyy":
+                await first.topic(name).send(value=1)
+                await asyncio.sleep(1)
+
+    Simulated(0).run(body)
+    (line,) = [each.getMessage() for each in caplog.records if each.levelname == "ERROR"]
+    assert all(part in line for part in ("'sums'", "bank-x from x", "bank-y from y", "group_by"))
+
+
+def test_a_worker_that_wakes_from_a_pause_reports_no_failure(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async def body(_: ActorSystem) -> Any:
+        broker, pauses = MemoryBroker(), [100]
+
+        def worker() -> Any:
+            app = App("bank", broker=broker, lease=5)
+            sums = app.Table("sums", default=int)
+
+            @app.agent(app.topic("x"), name="books")
+            async def books(stream: StreamT[int]) -> None:
+                async for amount in stream:
+                    sums["a"] += amount
+                    await asyncio.sleep(pauses.pop() if pauses else 0)
+
+            return app, sums
+
+        (first, one), (second, other) = worker(), worker()
+        async with first, second:
+            await first.topic("x").send(value=1)
+            await asyncio.sleep(200)
+            return one["a"], other["a"]
+
+    assert Simulated(0).run(body) == (1, 1)
+    assert "another agent" not in caplog.text
+
+
+class Color(StrEnum):
+    RED = "red"
+
+
+async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
+    """And shares no object with the agent."""
+    app, mine = App("shop"), list[Any]()
+    plain, colors = app.Table("plain"), app.Table("colors", type=Color)
+    windowed = app.Table("windowed", default=list[int], windows=tumbling(1e9))
+    values = [defaultdict[str, int](int), Color.RED, mine]
+
+    @app.agent(name="stores")
+    async def stores(stream: StreamT[int]) -> AsyncIterator[None]:
+        async for number in stream:
+            plain["a"], colors["a"] = values[number], "red"
+            windowed["a"] += [1]
+            yield
+
+    async with app.test_context():
+        for number in (0, 1):
+            with pytest.raises(Unencodable, match=r"'plain'.*after a restart.*type="):
+                await stores.ask(number)
+        mine.append(Color.RED)
+        await stores.ask(2)
+        await asyncio.sleep(0.01)
+        for each in (mine, *windowed.windows("a").values()):
+            each.append(2)
+        assert (plain["a"], *windowed.windows("a").values()) == (["red"], [1])
+        assert (type(plain["a"][0]), type(colors["a"])) == (str, Color)
+
+
+async def test_stored_values_of_another_type_name_the_table(world: World) -> None:
+    broker = MemoryBroker()
+    before, _ = bank(broker, "x")
+    async with before:
+        await before.topic("x").send(value=1)
+        await asyncio.sleep(0.01)
+    app = App("bank", broker=broker)
+    app.Table("sums", type=str)
+    with pytest.raises(Undecodable, match=r"table 'sums'.*type="):
+        await app.start()

@@ -5,21 +5,27 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
+import time
 from contextlib import contextmanager
 from datetime import date
+from importlib import import_module
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pydantic
 import pytest
+from kafka_servers import new_name
 from worlds import Simulated
 
-from effactor.interpreters import MemoryBroker
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.topics import topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Generator
     from types import FrameType
+
+    from kafka_node import KafkaAddress
 
 
 class Seat(Record):
@@ -63,6 +69,43 @@ def test_keys_keep_their_types_after_a_restart(key_type: Any, keys: list[Any]) -
     found, values = Simulated(0).run(body)
     assert found == [sorted(map(repr, keys))] * 2
     assert values == [2] * len(keys)
+
+
+def test_keys_are_distinct_and_expire_on_kafka_and_move_to_new_partitions(
+    kafka_server: KafkaAddress,
+) -> None:
+    keys, name = [7, "7", -1, "-1", " 7", ("a", 1), '["a",1]', ""], new_name()
+
+    async def run(partition: int) -> None:
+        broker = KafkaBroker(kafka_server.address)
+        app, changelog = (
+            App(name, broker=broker),
+            topic(f"{name}-brief-changelog", object, compact=True),
+        )
+        kept, brief = app.Table("kept", default=int), app.Table("brief", default=int, expires=0.5)
+
+        @app.agent(name="count")
+        async def count(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for number in stream:
+                kept[keys[number]] += 1
+                brief[keys[number]] += 1
+                yield kept[keys[number]]
+
+        async with app, asyncio.timeout(100):
+            assert dict(kept) == dict.fromkeys(keys[: partition * len(keys)], 1)
+            asks = [count.ask(number, partition=partition) for number in range(len(keys))]
+            assert await asyncio.gather(*asks) == [partition + 1] * len(keys)
+            while brief or await broker.latest(changelog):  # noqa: ASYNC110 - a server is at work
+                await asyncio.sleep(0.1)
+
+    asyncio.run(run(0))
+    admin: Any = import_module("confluent_kafka.admin")
+    client = admin.AdminClient({"bootstrap.servers": kafka_server.address.removeprefix("kafka://")})
+    for added in client.create_partitions([admin.NewPartitions(f"{name}-count", 2)]).values():
+        added.result()
+    while len(client.list_topics(f"{name}-count").topics[f"{name}-count"].partitions) < 2:
+        time.sleep(0.05)
+    asyncio.run(run(1))
 
 
 def test_the_key_of_an_event_may_be_a_model_and_a_table_asks_for_its_type() -> None:
@@ -142,6 +185,29 @@ def test_the_effort_for_a_key_does_not_grow_with_the_table(options: dict[str, An
             assert large <= 1.1 * small
 
     Simulated(0).run(body)
+
+
+def test_the_effort_of_len_does_not_grow_with_the_keys_that_an_event_has_added() -> None:
+    async def body(_: object) -> list[float]:
+        app, found = App("shop"), list[float]()
+        lists = app.Table("lists", default=list[int])
+
+        @app.agent(name="use")
+        async def use(stream: StreamT[int]) -> AsyncIterator[None]:
+            async for size in stream:
+                with counting(found, size):
+                    for key in range(size):
+                        lists[key].append(key)
+                        assert len(lists) == key + 1
+                lists.clear()
+                yield
+
+        async with app:
+            await use.join([10, 200])
+        return found
+
+    small, large = Simulated(0).run(body)
+    assert large <= 1.1 * small
 
 
 def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changelog() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +15,7 @@ from hypothesis import strategies as st
 from kafka_servers import new_name
 from worlds import in_one_of_each
 
+from effactor.errors import MessageDropped
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription, topic
@@ -217,7 +219,7 @@ def test_a_backlog_is_not_late_on_kafka(kafka_server: KafkaAddress) -> None:
     assert sorted(closed) == totals_of(views)
 
 
-@pytest.mark.parametrize("time", [4e9, 1.7e12], ids=["future", "milliseconds"])
+@pytest.mark.parametrize("time", [4e9, 946688400.0, 1.7e12], ids=["future", "an hour", "ms"])
 def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> None:
     async def body() -> Any:
         broker = MemoryBroker()
@@ -256,8 +258,9 @@ async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) ->
     async with app:
         now = app.connected().system.world.now().timestamp()
         await count.ask(now + 80_000)
+        await count.ask(now + 160_000)  # from the latest time in the table
         with pytest.raises(RuntimeError, match=r"more than 1 day.*increase ahead="):
-            await count.ask(now + 90_000)
+            await count.ask(now + 250_000)
 
 
 @in_one_of_each
@@ -397,6 +400,95 @@ def test_a_key_that_is_not_changed_expires(is_own: bool) -> None:
     assert simulated(body) == ["a", "b"]
 
 
+def test_fixed_times_of_recent_years_are_not_the_future_of_a_simulation() -> None:
+    async def body() -> Any:
+        app = App("site")
+        views = app.Table("views", default=int, windows=tumbling(60, time=float))
+
+        @app.agent(name="count")
+        async def count(stream: StreamT[float]) -> AsyncIterator[Any]:
+            async for _ in stream:
+                views["home"] += 1
+                yield [sum(views.windows("home").values()), "home" in views, *views, len(views)]
+
+        async with app:
+            with pytest.raises(RuntimeError, match="ahead="):
+                await count.ask(datetime.now(UTC).timestamp() + 365 * 86400)
+            return await count.ask(datetime(2024, 5, 1, tzinfo=UTC).timestamp())
+
+    assert simulated(body) == [1, True, "home", 1]  # and the event sees its own change
+
+
+@pytest.mark.parametrize("asks", [False, True])
+def test_a_window_that_cannot_be_reported_costs_only_itself(asks: bool) -> None:
+    async def body() -> Any:
+        broker, closed = MemoryBroker(), list[str]()
+        app = App("site", broker=broker)
+        totals = app.Table("totals", default=int)
+
+        def report(page: str, _start: datetime, count: int) -> None:
+            closed.append(page)
+            totals[page] += count // (page != "bad")
+
+        minutes = tumbling(60, time=View.at)
+        views = app.Table("views", default=int, windows=minutes, on_window_close=report)
+
+        @app.agent(name="count", tries=3)
+        async def count(stream: StreamT[View]) -> None:
+            async for view in stream:
+                views[view.page] += 1
+
+        async with app:
+            for view in (View("a", 0), View("bad", 1), View("b", 2), View("a", 60), View("a", 120)):
+                with suppress(MessageDropped):
+                    await (count.ask if asks else count.cast)(view)
+            await asyncio.sleep(10)
+            (letter,) = await broker.dead_letters()
+            assert "on_window_close('bad', 1970-01-01 00:00:00+00:00, 1) failed" in letter.reason
+            return dict(totals), closed.count("bad")
+
+    assert simulated(body) == ({"a": 2, "b": 1}, 3)
+
+
+@pytest.mark.parametrize("change", ["group_by", "name", "fewer partitions"])
+def test_keys_and_windows_are_taken_over_when_their_origin_is_gone(change: str) -> None:
+    async def body() -> Any:
+        broker, closed = MemoryBroker(), list[Any]()
+
+        async def run(now: str) -> Any:
+            app = App("site", broker=broker)
+            size = 2 if now == "fewer partitions" else 4
+            name = "renamed" if now == "name" else "count"
+            source = app.topic(f"views-{size}", value_type=str, partitions=size)
+            total, recent = (app.Table(f"{e}", default=int, expires=e) for e in (None, 30))
+            minutes = tumbling(60)
+            views = app.Table("views", default=int, windows=minutes, on_window_close=into(closed))
+
+            @app.agent(None if change == "name" else source, name=name)
+            async def count(stream: StreamT[str]) -> None:
+                grouped = now == "group_by" or change == "name"
+                async for page in stream.group_by(str, name="page") if grouped else stream:
+                    for table in (total, recent):
+                        table[page] += 1
+                    views[page] += 1
+
+            async with app:
+                for page in "abcd" if now else "abcde":
+                    await count.cast(page, partition=0 if now or change == "name" else 3)
+                await asyncio.sleep(100 if now else 1)
+                if now == "fewer partitions":  # which gets no ticks
+                    await count.cast("f", partition=1)
+                    await count.cast("g", partition=0)
+                    await asyncio.sleep(1)
+                return total["a"], set(await broker.latest(topic("site-30-changelog", object)))
+
+        await run("")
+        total, kept = await run(change)
+        return total, kept - {"f", "g"}, sorted((page, count) for page, _, count in closed)
+
+    assert simulated(body) == (2, set(), [("a", 2), ("b", 2), ("c", 2), ("d", 2), ("e", 1)])
+
+
 def test_options_that_do_not_go_together_are_refused() -> None:
     define: Any = App("site").Table
     with pytest.raises(ValueError, match="'x': on_window_close needs windows"):
@@ -405,3 +497,8 @@ def test_options_that_do_not_go_together_are_refused() -> None:
         define("x", default=int, windows=tumbling(60), expires=90)
     with pytest.raises(ValueError, match="'x': expires must be"):
         define("x", expires=0)
+    for argument in ("type", "key_type"):
+        with pytest.raises(TypeError, match=f"'x': {argument} must be .*got 5"):
+            define("x", **{argument: 5})
+    with pytest.raises(TypeError, match="'x': on_window_close must take the key, the start and"):
+        define("x", default=int, windows=tumbling(60), on_window_close=divmod)

@@ -49,6 +49,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
         system.dead_letter(*letter)
 
     intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
+    intake.topic = SimpleNamespace(topics=["events"], parts=[topic("events", object, partitions=9)])
     member, batch = SimpleNamespace(give_up=give_up), Batch("events", partition, 0, [], 0, 0)
     changes = Changes(event, system.world.now(), (member, batch, 0), source)
     changes.intake, changes.number, intake.handled = intake, 1, 0
@@ -225,17 +226,6 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
             RuntimeError, match="'lists': an agent with concurrency=3 can only read"
         ):
             save(changes)
-
-    run_with(world, body)
-
-
-def test_events_of_two_partitions_cannot_change_one_key(world: World) -> None:
-    async def body(system: ActorSystem) -> None:
-        process = Process()
-        await process.tables.restore(system_of(system))
-        await process.handle(Event("a", 0), 0)
-        with pytest.raises(ValueError, match=r"partitions 0 and 1 change the key 'a'.*group_by"):
-            await process.handle(Event("a", 0), 1)
 
     run_with(world, body)
 

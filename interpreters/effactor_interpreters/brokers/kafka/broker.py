@@ -138,6 +138,11 @@ class KafkaBroker(Broker):
         return self._here.prepare(topic, message, key, partition)
 
     @override
+    def count_partitions(self, topic: Topic[Any]) -> int:
+        """Return how many partitions Kafka has last reported for a topic."""
+        return self._here.cluster.topics.get(topic.name, topic).partitions
+
+    @override
     def attach(self, listener: Listener) -> Callable[[], None]:
         """Tell a listener of the messages of the topics that it listens to."""
         listeners = self._here.listeners
