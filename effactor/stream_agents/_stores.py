@@ -175,7 +175,8 @@ class Store:
                 entry = self.changelog.codec.decode(entry)
             except Undecodable as error:
                 hint = "let type= accept its stored values, or give the table a new name"
-                raise Undecodable(*entry[:2], f"{self.where}: {error.reason}; {hint}") from None
+                reason = f"{self.where}: {error.reason}; {hint}"
+                raise Undecodable(entry.type_name, entry.data, reason) from None
         old = self.entries.get(key)
         if type(old) is type(entry) is Entry and "" != self._worker == old.worker != entry.worker:
             self._report(key, old.origin, entry.origin)
@@ -345,7 +346,7 @@ class Store:
         for key, value in draft.changed().items():
             if key in draft.lent:
                 self.check(changes, key)
-            old = self.entries.get(key)
+            old: Any = self.entries.get(key)
             if (read := draft.read.get(key, old)) is not old and read != old:
                 raise (Outdated if (old or read).origin == changes.origin else RuntimeError)(
                     f"{self.where}: another agent has changed {quoted(key)} while this event was "
@@ -354,9 +355,9 @@ class Store:
             entries[key] = None if value is NONE else self._entry(changes, value)
         return entries
 
-    def _entry(self, changes: Changes, value: Any) -> Entry[Any]:
+    def _entry(self, changes: Changes, value: Any) -> Any:
         """Return the entry as a restart would read it. It shares no object with the agent."""
-        entry = Entry(value, changes.partition, changes.origin, self._worker)
+        entry: Any = Entry(value, changes.partition, changes.origin, self._worker)
         kind, codec = type(value), self.changelog.codec
         if kind in _FIXED and self.value_type in (kind, Any):
             return entry

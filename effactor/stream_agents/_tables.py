@@ -204,9 +204,7 @@ class WindowedTable(Collection[Any], Generic[V]):
     def _open(self, key: Any) -> dict[datetime, Key]:
         store, changes, text = self._store, current(), self._store.text_of(key)
         starts = changes.timings[store].starts if changes and store in changes.timings else ()
-        own = {
-            start: slot for start in starts if store.has(changes, slot := store.slot(text, start))
-        }
+        own = {at: slot for at in starts if store.has(changes, slot := store.slot(text, at))}
         return store.open_windows().get(text, {}) | own
 
     def _added(self) -> list[Key]:

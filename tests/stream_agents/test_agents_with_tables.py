@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from worlds import Simulated
 
-from effactor.errors import Undecodable, Unencodable
+from effactor.errors import Undecodable
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import topic
@@ -472,7 +472,7 @@ async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
 
     async with app.test_context():
         for number in (0, 1):
-            with pytest.raises(Unencodable, match=r"'plain'.*after a restart.*type="):
+            with pytest.raises(RuntimeError, match=r"'plain'.*after a restart.*type="):
                 await stores.ask(number)
         mine.append(Color.RED)
         await stores.ask(2)

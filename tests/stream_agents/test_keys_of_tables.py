@@ -78,13 +78,11 @@ def test_keys_are_distinct_and_expire_on_kafka_and_move_to_new_partitions(
 
     async def run(partition: int) -> None:
         broker = KafkaBroker(kafka_server.address)
-        app, changelog = (
-            App(name, broker=broker),
-            topic(f"{name}-brief-changelog", object, compact=True),
-        )
+        app = App(name, broker=broker)
+        changelog = topic(f"{name}-brief-changelog", object, compact=True)
         kept, brief = app.Table("kept", default=int), app.Table("brief", default=int, expires=0.5)
 
-        @app.agent(name="count")
+        @app.agent(name=name)
         async def count(stream: StreamT[int]) -> AsyncIterator[int]:
             async for number in stream:
                 kept[keys[number]] += 1
@@ -101,9 +99,9 @@ def test_keys_are_distinct_and_expire_on_kafka_and_move_to_new_partitions(
     asyncio.run(run(0))
     admin: Any = import_module("confluent_kafka.admin")
     client = admin.AdminClient({"bootstrap.servers": kafka_server.address.removeprefix("kafka://")})
-    for added in client.create_partitions([admin.NewPartitions(f"{name}-count", 2)]).values():
+    for added in client.create_partitions([admin.NewPartitions(name, 2)]).values():
         added.result()
-    while len(client.list_topics(f"{name}-count").topics[f"{name}-count"].partitions) < 2:
+    while len(client.list_topics(name).topics[name].partitions) < 2:
         time.sleep(0.05)
     asyncio.run(run(1))
 

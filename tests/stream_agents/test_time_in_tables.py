@@ -464,7 +464,7 @@ def test_keys_and_windows_are_taken_over_when_their_origin_is_gone(change: str) 
             minutes = tumbling(60)
             views = app.Table("views", default=int, windows=minutes, on_window_close=into(closed))
 
-            @app.agent(None if change == "name" else source, name=name)
+            @app.agent(app.topic(name) if change == "name" else source, name=name)
             async def count(stream: StreamT[str]) -> None:
                 grouped = now == "group_by" or change == "name"
                 async for page in stream.group_by(str, name="page") if grouped else stream:
