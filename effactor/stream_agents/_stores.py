@@ -28,7 +28,7 @@ from operator import ne
 from typing import TYPE_CHECKING, Any, Final, Generic, final
 from uuid import uuid4
 
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.stream_agents._keys import key_from, key_text
@@ -177,7 +177,7 @@ class Store:
                 hint = "let type= accept its stored values, or give the table a new name"
                 reason = f"{self.where}: {error.reason}; {hint}"
                 raise Undecodable(entry.type_name, entry.data, reason) from None
-        old = self.entries.get(key)
+        old: Any = self.entries.get(key)
         if type(old) is type(entry) is Entry and "" != self._worker == old.worker != entry.worker:
             self._report(key, old.origin, entry.origin)
         if pending := self._pending.get(key):
@@ -358,7 +358,7 @@ class Store:
     def _entry(self, changes: Changes, value: Any) -> Any:
         """Return the entry as a restart would read it. It shares no object with the agent."""
         entry: Any = Entry(value, changes.partition, changes.origin, self._worker)
-        kind, codec = type(value), self.changelog.codec
+        kind, codec = class_of(value), self.changelog.codec
         if kind in _FIXED and self.value_type in (kind, Any):
             return entry
         entry = codec.decode(codec.encode(entry))
