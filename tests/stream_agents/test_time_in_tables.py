@@ -464,7 +464,7 @@ def test_keys_and_windows_are_taken_over_when_their_origin_is_gone(change: str) 
             minutes = tumbling(60)
             views = app.Table("views", default=int, windows=minutes, on_window_close=into(closed))
 
-            @app.agent(app.topic(name) if change == "name" else source, name=name)
+            @app.agent(source, name=name)
             async def count(stream: StreamT[str]) -> None:
                 grouped = now == "group_by" or change == "name"
                 async for page in stream.group_by(str, name="page") if grouped else stream:
@@ -473,8 +473,8 @@ def test_keys_and_windows_are_taken_over_when_their_origin_is_gone(change: str) 
                     views[page] += 1
 
             async with app:
-                for page in "abcd" if now else "abcde":
-                    await count.cast(page, partition=0 if now or change == "name" else 3)
+                for page in "abcd" if now else "abcde":  # "e" has a partition of its own
+                    await count.cast(page, partition=0 if now else 3)
                 await asyncio.sleep(100 if now else 1)
                 if now == "fewer partitions":  # which gets no ticks
                     await count.cast("f", partition=1)
