@@ -88,8 +88,12 @@ def worker(target: str, level: str) -> int:
     """  # noqa: D301 - \b is click's mark for lines to keep
     show_log(level)
     app = _app_of(target)
-    with progress(f"{app.id}: events", None) as show:
-        asyncio.run(app.serve(show))
+    try:
+        with progress(f"{app.id}: events", None) as show:
+            asyncio.run(app.serve(show))
+    except (ConnectionError, PermissionError) as error:  # of the broker, at the start
+        console.error(f"effactor: {error}")
+        return console.FOUND
     return FINE
 
 

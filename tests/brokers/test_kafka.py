@@ -18,6 +18,7 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from functools import partial, wraps
 from time import monotonic
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
 import confluent_kafka
@@ -34,7 +35,7 @@ from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Prefix, Subscription, topic
 from effactor.topics._broker import Output
-from effactor_interpreters.brokers.kafka import consumer_group
+from effactor_interpreters.brokers.kafka import cluster, consumer_group
 from effactor_interpreters.brokers.kafka.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -126,7 +127,7 @@ def live(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
         async def body() -> None:
             async with asyncio.timeout(200), at.stack:
                 await test(at, **fixtures)
-            assert not our_threads()
+            await until(lambda: not our_threads())
 
         asyncio.run(body())
 
@@ -209,8 +210,8 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
     failures, make = [kafka.KafkaException(kafka.KafkaError(-185))], Cluster.producer
 
     class Failing:
-        def __init__(self, cluster: Cluster, **fixed: Any) -> None:
-            self.real = make(cluster, **fixed)
+        def __init__(self, here: Cluster, **fixed: Any) -> None:
+            self.real = make(here, **fixed)
 
         def __getattr__(self, name: str) -> Any:
             return getattr(self.real, name)
@@ -221,8 +222,8 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
             if failures:
                 raise failures.pop()
 
-    def producer(cluster: Cluster, **fixed: Any) -> Any:
-        return Failing(cluster, **fixed) if fixed else make(cluster)
+    def producer(here: Cluster, **fixed: Any) -> Any:
+        return Failing(here, **fixed) if fixed else make(here)
 
     monkeypatch.setattr(Cluster, "producer", producer)
     await at.create(at.name)
@@ -319,18 +320,74 @@ async def test_a_missing_topic_is_created_and_an_existing_one_keeps_its_partitio
 @live
 async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(at: Kafka) -> None:
     await at.create(at.name)
-    odd = {"effactor-key": "int", "effactor-type": b"\xff", "Faust-Ag-ReplyTo": None}
-    large = b"x" * 1_040_000
-    at.config["message.max.bytes"] = 2**21
+    odd = [("effactor-key", "int"), ("effactor-type", b"\xff"), ("Faust-Ag-ReplyTo", None)]
+    odd += [("hop", b"1"), ("hop", b"2")]
+    large = b"x" * 1_500_000  # which its topic takes only compressed
+    at.config |= {"message.max.bytes": 2**21, "compression.type": "gzip"}
     at.write(b"{", None, large, key=b"\xff", headers=odd)
-    at.write(order("after"))
-    system = await at.system()
+    at.write(order("after"), headers=[(b"caf\xe9", b"x")])
+    system = await at.system(broker := at.broker())
     assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("after", 1)]
     letters = await at.read(f"{at.name}.dead-letters", 3)
     assert [it.value() for it in letters] == [b"{", b"null", large]
     headers = dict(letters[0].headers())
     assert headers["effactor-letter-id"] == f"{at.name}/0/0".encode()
     assert (headers["effactor-letter-key"], headers["effactor-type"]) == (b"\xff", b"\xff")
+    assert await broker.resend((await broker.dead_letters(at.name))[-1])
+    again = (await at.read(at.name, 5))[-1]
+    assert (again.value(), again.headers()[3:5]) == (large, odd[3:])
+
+
+@live
+async def test_a_dead_letter_that_is_too_large_names_the_place_of_its_record(at: Kafka) -> None:
+    await at.create(at.name)
+    await at.create(f"{at.name}.dead-letters", config={"max.message.bytes": "5000"})
+    at.write(b"x" * 5000, order("after"))
+    system = await at.system(broker := at.broker(creates=False))
+
+    async def read() -> None:
+        async for _ in system.messages(Subscription(at.orders, at.name)):
+            pass
+
+    reading = asyncio.create_task(read())
+    await at.read(f"{at.name}.dead-letters", 1)
+    (letter,) = await broker.dead_letters(at.name)
+    assert letter.reason.startswith(f"the record is only at {at.name}/0/0")
+    with pytest.raises(LookupError, match="only names its place"):
+        await broker.resend(letter)
+    await system.shutdown()
+    await reading
+
+
+@pytest.mark.parametrize("grouped", [False, True])
+@live
+async def test_a_topic_is_read_when_it_has_grown_or_was_recreated(
+    at: Kafka, grouped: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    seen, numbers = set[int](), topic(at.name, int)
+
+    class Clerk(Actor[int]):
+        def subscriptions(self) -> list[Subscription[Any]]:
+            return [Subscription(numbers, at.name if grouped else None)]
+
+        def on_receive(self, message: int) -> None:
+            seen.add(message)
+
+    await (await at.system(broker := at.broker(patience=3))).spawn(Clerk)
+    for number in range(3):
+        await broker.publish(numbers, number, None, None)
+    await until(lambda: len(seen) == 3)
+    await at.ask("create_partitions", [admin.NewPartitions(at.name, 2)])
+    await until(lambda: at.partitions(at.name) == 2)
+    await broker.publish(numbers, 3, None, None, 1)
+    await until(lambda: 3 in seen)
+    # The event loop stands still, so that the broker never sees the topic missing.
+    at.admin.delete_topics([at.name])[at.name].result()
+    while at.admin.create_topics([admin.NewTopic(at.name, 2)])[at.name].exception():
+        pass
+    at.write(*(b"%d" % number for number in range(4, 10)), partition=0)
+    await until(lambda: seen == set(range(10)))
+    assert any("was deleted with its records" in line for line in lines(caplog))
 
 
 @live
@@ -608,6 +665,17 @@ async def test_without_a_server_the_start_fails_in_one_line(
         at.address = f"127.0.0.1:{closed.getsockname()[1]}"
         with pytest.raises(ConnectionError, match=rf"^cannot connect: Kafka at {at.address} .*$"):
             await at.system(patience=1)
+        app = App(at.name, broker=at.broker(patience=1))
+
+        @app.agent(app.topic(at.name))
+        async def echo(values: StreamT[Any]) -> Any:
+            yield values
+
+        with pytest.raises(ConnectionError, match="cannot look up the topic") as raised:
+            await echo.ask(1)
+        assert "replies" not in str(raised.value)  # the first request's error, and no further wait
+        await app.stop()
+        caplog.clear()
     with pytest.raises(ValueError, match=r"KafkaBroker: config: .*no\.such"):
         await at.system(config={"no.such": 1})
     assert (capfd.readouterr().err, lines(caplog)) == ("", [])
@@ -674,6 +742,49 @@ async def test_a_record_that_is_too_large_fails_alone(at: Kafka) -> None:
     assert [len(it.value()) for it in await at.read(small, 51)] == [1, *[1000] * 50]
     (letter,) = await broker.dead_letters(at.name)
     assert (letter.message.data, "max.message.bytes" in letter.reason) == (b"5000", True)
+
+
+@pytest.mark.parametrize("knows", [True, False], ids=["foreseen", "refused"])
+@live
+async def test_an_output_that_the_server_refuses_fails_alone(
+    at: Kafka, monkeypatch: pytest.MonkeyPatch, knows: bool
+) -> None:
+    if not knows:  # as without the right to read the settings of the topic
+        real: Any = cluster.Known
+
+        def unaware(*values: object) -> Any:
+            return real(*values)._replace(is_compact=False)
+
+        monkeypatch.setattr(cluster, "Known", unaware)
+    await at.create(at.name)
+    await at.create(f"{at.name}-out", config={"cleanup.policy": "compact"})
+    at.write(b"1", b"2", b"3")
+    app = App(at.name, broker=(broker := at.broker()))
+    out = app.topic(f"{at.name}-out")
+
+    @app.agent(app.topic(at.name, value_type=int), tries=2, pause=spaced(0.01))
+    async def _(numbers: StreamT[int]) -> None:
+        async for number in numbers:
+            await out.send(value=number, key=None if number == 2 else number)
+
+    await at.start(app)
+    assert [it.value() for it in await at.read(out.name, 2)] == [b"1", b"3"]
+    assert [it.message.data for it in await broker.dead_letters(at.name)] == [b"2"]
+
+
+@live
+async def test_a_producer_with_a_fatal_error_is_made_anew(
+    at: Kafka, caplog: pytest.LogCaptureFixture
+) -> None:
+    broker: Any = at.broker()
+    system, real = await at.system(broker), broker._here._producer
+
+    def fail(*_: object) -> None:
+        raise kafka.KafkaException(kafka.KafkaError(-150, "out of order", fatal=True))
+
+    broker._here._producer = SimpleNamespace(poll=fail, purge=real.purge, __exit__=real.__exit__)
+    await until(lambda: lines(caplog))
+    await system.publish(at.orders, Order("a", 1))
 
 
 @live

@@ -63,6 +63,22 @@ def test_what_is_no_app_is_refused(shell: Shell, target: str) -> None:
     assert "must have exactly one App; name the App, such as none:app" in result.err
 
 
+def test_a_broker_that_cannot_connect_gives_one_line(shell: Shell) -> None:
+    code = """
+    from effactor.interpreters import MemoryBroker
+    from effactor.stream_agents import App
+
+    class Broker(MemoryBroker):
+        async def start(self):
+            raise ConnectionError("no answer")
+
+    app = App("shop", broker=Broker())
+    """
+    shell.write("alone.py", code)
+    result = shell.effactor("worker", "alone")
+    assert (result.status, result.err.strip()) == (1, "effactor: no answer")
+
+
 BROKEN = """
     from effactor import stream_agents as faust
     from effactor.interpreters import MemoryBroker

@@ -143,7 +143,7 @@ def _warning(system: System) -> str:
         return (
             f"the actor system {system.name!r} was not shut down before its event loop closed or "
             'the system was deleted; write "async with ActorSystem(...) as system", or "await '
-            'system.shutdown()"'
+            'system.shutdown()"; for an App, also one that only sends or asks, "await app.stop()"'
         )
     busy = [cell.full_path for cell in system.cells.values() if cell.state != IDLE]
     if not busy:

@@ -5,24 +5,27 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Literal, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_choice, check_type, imported, number
-from effactor.topics._broker import Broker
+from effactor.topics._broker import Broker, Group, check_removed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics._broker import Group, Listener, Member, StoredLetter
+    from effactor.topics._broker import Listener, Member, StoredLetter
     from effactor.topics._topic import Key, Subscription, Topic
     from effactor_interpreters.brokers.kafka.connection import Connection
 
 _SERVER: Final = re.compile(r"([\w.-]+|\[[\w:.%]+\])(:\d{1,5})?")
 
 
-class Settings(NamedTuple):
+@dataclass(frozen=True, repr=False)  # the configuration may have a password
+class Settings:
     """The arguments of a `KafkaBroker`."""
 
     servers: str
@@ -30,10 +33,6 @@ class Settings(NamedTuple):
     patience: float
     creates: bool
     config: Mapping[str, Any]
-
-    @override
-    def __repr__(self) -> str:
-        return self.servers  # the configuration may have a password
 
 
 @final
@@ -109,7 +108,8 @@ class KafkaBroker(Broker):
             ConnectionError: If no server answers within 8 seconds, or within `patience`.
             PermissionError: If the server refuses the credentials.
         """
-        await self._here.cluster.start()
+        await self._here.ask("cannot connect", "describe_cluster")
+        await self._here.in_turn(asyncio.sleep, 0)
 
     @override
     async def finish(self) -> None:
@@ -128,7 +128,10 @@ class KafkaBroker(Broker):
         partition: int | None = None,
     ) -> Awaitable[None]:
         """Send a message to Kafka."""
-        return self._here.publish(self.prepare(topic, message, key, partition), sender)
+        here = self._here
+        if partition and (known := here.topics.get(topic.name)) and partition >= known.partitions:
+            del here.topics[topic.name]  # it may have grown
+        return here.publish(here.prepare(topic, message, key, partition), sender)
 
     @override
     def prepare(
@@ -140,7 +143,7 @@ class KafkaBroker(Broker):
     @override
     def count_partitions(self, topic: Topic[Any]) -> int:
         """Return how many partitions Kafka has last reported for a topic."""
-        return self._here.cluster.topics.get(topic.name, topic).partitions
+        return self._here.topics.get(topic.name, topic).partitions
 
     @override
     def attach(self, listener: Listener) -> Callable[[], None]:
@@ -176,32 +179,59 @@ class KafkaBroker(Broker):
     @override
     async def groups(self, topic: str | None = None) -> list[Group]:
         """List the consumer groups of a topic, or of all. A process counts as one member."""
-        return await self._here.operations.groups(topic)
+        (listed,) = await self._here.ask("cannot list the groups", "list_consumer_groups")
+        if listed.errors:
+            raise self._here.error("cannot list the groups", listed.errors[0])
+        found = await asyncio.gather(*(self._describe(it.group_id, topic) for it in listed.valid))
+        return sorted(group for groups in found for group in groups)
 
     @override
     async def group(self, topic: str, name: str) -> Group | None:
         """Describe one consumer group, without a look at all groups of the cluster."""
-        return next(iter(await self._here.operations.group(name, topic)), None)
+        return next(iter(await self._describe(name, topic)), None)
+
+    async def _describe(self, name: str, wanted: str | None) -> list[Group]:
+        """Describe a group for each topic that it has offsets of."""
+        here, found, what = self._here, list[Group](), f"cannot look up the group {name!r}"
+        offsets = await here.committed(name)
+        for topic in {topic for topic, _ in offsets if wanted in {None, topic}}:
+            with suppress(LookupError):  # the topic has just been deleted
+                (group,) = await here.ask(what, "describe_consumer_groups", [name])
+                held = [{at.topic for at in it.assignment.topic_partitions} for it in group.members]
+                firsts = await here.offsets(topic, "earliest")
+                ends = dict(sorted((await here.offsets(topic)).items()))
+                read = {n: max(firsts.get(n, 0), offsets.get((topic, n), 0)) for n in ends}
+                behind = tuple(max(0, end - read[number]) for number, end in ends.items())
+                members = sum(topic in it or not it for it in held)
+                found.append(Group(topic, name, members, behind, ends=tuple(ends.values())))
+        return found
 
     @override
     async def remove_group(self, topic: str, group: str) -> None:
         """Delete the offsets of a consumer group. Kafka keeps the records."""
-        await self._here.operations.remove_group(topic, group)
+        members = {it.topic: it.members for it in await self._describe(group, None)}
+        check_removed(topic, group, members.pop(topic, None))
+        if members:
+            what = f"the group {group!r} also reads {', '.join(sorted(members))}"
+            how = "to remove it from one topic, use kafka-consumer-groups.sh --delete-offsets"
+            raise ValueError(f"{what}; {how}")
+        await self._here.ask(f"cannot remove {group!r}", "delete_consumer_groups", [group])
 
     @override
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
     ) -> list[StoredLetter]:
         """List the messages that consumer groups have given up, the oldest first."""
-        letters = await self._here.operations.dead_letters(topic)
+        await self._here.read_letters(topic)
+        letters = sorted((it for it, _ in self._here.letters.values()), key=lambda it: it.time)
         return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
 
     @override
     async def resend(self, letter: StoredLetter) -> bool:
         """Move a dead letter to the end of its partition. Other groups of effactor skip it."""
-        return await self._here.operations.remove_letter(letter, resends=True)
+        return await self._here.remove_letter(letter, resends=True)
 
     @override
     async def drop(self, letter: StoredLetter) -> bool:
         """Delete a dead letter."""
-        return await self._here.operations.remove_letter(letter, resends=False)
+        return await self._here.remove_letter(letter, resends=False)

@@ -2,6 +2,8 @@
 
 - What has to precede a publication happens `in_turn`: to create a topic, and to note where a
   subscriber begins. So a process receives what it publishes after it has subscribed.
+- Known topics are looked up again and again, because they may be recreated, grow, or get another
+  limit. A record that its topic would refuse is refused here, so that only its own event fails.
 - Each call to the server has a timeout, and threads are daemons that end with their event loop.
 - The admin client is replaced when it gets no answer: after a restart of a server, that of
   librdkafka 2.16 no longer reaches the coordinators of the groups that it has known.
@@ -16,10 +18,12 @@ from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from contextvars import Context
 from functools import partial
+from itertools import groupby
+from math import inf
 from threading import Thread
 from time import monotonic
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import confluent_kafka
 from confluent_kafka import KafkaError, KafkaException, TopicCollection, TopicPartition, admin
@@ -44,40 +48,42 @@ log: Final = logging.getLogger("effactor.kafka")
 TICK: Final = 0.05
 """Seconds that a thread waits for records before it looks at the state of the event loop."""
 
+RECREATED: Final = "the topic %s was deleted with its records; the new one is read from its start"
 _LARGEST: Final = 64 * 2**20  # bytes of a dead letter, which is larger than its record
+_FOR_GOOD: Final = re.compile(r"TOO_LARGE|INVALID_RECORD|INVALID_TIMESTAMP")
 _SECRET: Final = re.compile(r"password|secret|passphrase|jaas|key\.pem|bearer\.config")
 _REPLIES: Final = re.compile(r".*-replies-[0-9a-f]{32}")
 _SILENT: Final = re.compile(r"_.*(TIMED_OUT|TRANSPORT|DOWN|RESOLVE|WAIT_COORD|PURGE|DESTROY|SSL)")
 _REFUSED: Final = re.compile(r"INVALID_(\w+_TIMEOUT|REPLICA|GROUP)|POLICY|TOPIC_EXC|_INVALID_ARG")
-
-
-def warn(error: Exception) -> None:
-    """Log an error in one line."""
-    log.warning("%s; trying again", error)
+_warn: Final = partial(log.warning, "%s; trying again")
 
 
 class Known(NamedTuple):
     """What the server says of a topic. *limit* is the size of a batch of records, in bytes."""
 
+    id: str
     partitions: int
     limit: int
     is_compact: bool
 
 
-@final
 class Cluster:
     """A Kafka cluster, as one event loop uses it."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings: Final = settings
+        self._server = f"Kafka at {settings.servers}"
         self.loop: Final = asyncio.get_running_loop()
         self.timeout: Final[float] = min(settings.patience, 8)  # of one request
+        self.interval: Final[float] = self.timeout / 4  # between two looks at a topic
         self.topics: Final[dict[str, Known]] = {}
         self.tasks: Final[set[asyncio.Task[Any]]] = set()
         self.turns: Final[set[asyncio.Task[Any]]] = set()  # those that publications wait for
         self._turn = asyncio.Lock()
+        self._refused: dict[object, tuple[float, str]] = {}  # till when and why, by `_likeness`
+        self._failure: tuple[float, Exception] | None = None  # while no server has ever answered
         self._trouble: tuple[float, KafkaError] | None = None  # the last with a connection
-        self._quiet_until = float("inf")  # at the start, trouble is raised and not logged
+        self._quiet_until = inf  # at the start, trouble is raised and not logged
         self.admins: Final = [self._client(kafka_admin.AdminClient, {}, {})]  # the last is used
 
     # ------------------------------------------------------------ clients
@@ -102,6 +108,8 @@ class Cluster:
             "queue.buffering.max.kbytes": _LARGEST // 2**10,
             "message.timeout.ms": int(3000 * self.settings.patience),
             "topic.metadata.propagation.max.ms": 3000,
+            "topic.metadata.refresh.interval.ms": int(1000 * self.interval),
+            "metadata.max.age.ms": 900_000,  # else it follows the interval
             "partitioner": "murmur2_random",
         }
         return self._client(kafka.Producer, defaults, fixed | {"enable.idempotence": True})
@@ -152,7 +160,7 @@ class Cluster:
             self._trouble = now, error
         elif now > self._quiet_until:
             self._quiet_until = now + 60
-            log.warning("the connection to Kafka at %s is lost, and is tried again", self.settings)
+            log.warning("the connection to %s is lost, and is tried again", self._server)
 
     def error(self, what: str, cause: Any = None) -> Exception:
         """Return the error for what has failed; without a cause, the server has not answered."""
@@ -160,7 +168,7 @@ class Cluster:
         is_silent = _SILENT.match(cause.name())
         if is_silent and self._trouble and monotonic() < self._trouble[0] + 60:
             cause = self._trouble[1]
-        server, why, name = f"Kafka at {self.settings}", self._safe(cause.str()), cause.name()
+        server, why, name = self._server, self._safe(cause.str()), cause.name()
         if "AUTH" in name:
             return PermissionError(f"{what}: {server} refuses the credentials: {why}")
         if is_silent:
@@ -177,13 +185,14 @@ class Cluster:
             raise self.error(what, error.args[0]) from None
 
     async def insist(
-        self, attempt: Callable[[], Awaitable[object]], report: Callable[[Exception], None] = warn
+        self, attempt: Callable[[], Awaitable[object]], report: Callable[[Exception], None] = _warn
     ) -> None:
         """Try something each second until it succeeds. Report the same error once a minute."""
         last, until = "", 0.0
         while True:
             try:
-                await attempt()
+                with self.explained("a client has failed"):
+                    await attempt()
                 return
             except Exception as error:
                 if str(error) != last or monotonic() > until:
@@ -195,7 +204,7 @@ class Cluster:
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task that ends with the connection."""
-        task = self.loop.create_task(work, name=f"Kafka at {self.settings}", context=Context())
+        task = self.loop.create_task(work, name=self._server, context=Context())
         self.tasks.add(task)
         task.add_done_callback(self.tasks.discard)
         return task
@@ -225,7 +234,7 @@ class Cluster:
                 done.set_exception(error)
 
         done.set_running_or_notify_cancel()
-        thread = Thread(target=run, name=f"effactor: Kafka at {self.settings}", daemon=True)
+        thread = Thread(target=run, name=f"effactor: {self._server}", daemon=True)
         thread.start()
         try:
             await asyncio.wrap_future(done)
@@ -249,29 +258,34 @@ class Cluster:
     async def ask(self, what: str, method: str, *values: Any) -> list[Any]:
         """Call a method of the admin client, and return the result for each item."""
         client = self.admins[-1]
+        if self._failure and monotonic() < self._failure[0]:  # it has waited for that request
+            raise self._failure[1]
         try:
             with self.explained(what):
                 found = getattr(client, method)(*values, request_timeout=self.timeout)
                 futures: Iterable[Any] = [found] if isinstance(found, Future) else found.values()
-                return await asyncio.gather(*map(asyncio.wrap_future, futures))
-        except ConnectionError:
-            if client in self.admins[-1:]:
+                results = await asyncio.gather(*map(asyncio.wrap_future, futures))
+        except (ConnectionError, PermissionError) as error:
+            if self._quiet_until == inf and self._trouble:
+                self._failure = monotonic() + 0.5, error
+            if client in self.admins[-1:] and isinstance(error, ConnectionError):
                 self.admins.append(self._client(kafka_admin.AdminClient, {}, {}))
             raise
+        if self._quiet_until == inf:
+            self._trouble, self._quiet_until = None, 0
+        return results
 
-    async def start(self) -> None:
-        """Wait for an answer of the server, and for what is in turn."""
-        await self.ask("cannot connect", "describe_cluster")
-        self._trouble, self._quiet_until = None, 0
-        await self.in_turn(asyncio.sleep, 0)
+    async def describe(self, name: str) -> Any:
+        """Return the id and the partitions of a topic, as they are now."""
+        what = f"cannot look up the topic {name!r}"
+        return (await self.ask(what, "describe_topics", TopicCollection([name])))[0]
 
     async def offsets(self, name: str, which: str = "latest") -> dict[int, int]:
         """Return the "earliest" offset of each partition, or its end, behind open transactions."""
-        what, spec = f"cannot look up the topic {name!r}", getattr(kafka_admin.OffsetSpec, which)()
-        (found,) = await self.ask(what, "describe_topics", TopicCollection([name]))
-        places = {TopicPartition(name, each.id): spec for each in found.partitions}
-        offsets = await self.ask(what, "list_offsets", places)
-        return {place.partition: it.offset for place, it in zip(places, offsets, strict=True)}
+        found, spec = await self.describe(name), getattr(kafka_admin.OffsetSpec, which)()
+        wanted = {TopicPartition(name, it.id): spec for it in found.partitions}
+        offsets = await self.ask(f"cannot look up the topic {name!r}", "list_offsets", wanted)
+        return {place.partition: it.offset for place, it in zip(wanted, offsets, strict=True)}
 
     async def committed(self, group: str) -> dict[tuple[str, int], int]:
         """Return the offsets of a group, by topic and partition."""
@@ -280,32 +294,36 @@ class Cluster:
         places = found.topic_partitions
         return {(it.topic, it.partition): it.offset for it in places if it.offset >= 0}
 
-    async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> None:
+    async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> Known:
         """Look up a topic, and create it if it is missing; one for replies only if it *is_own*."""
         name = topic.name
-        if name in self.topics:
-            return
         try:
-            ends = await self.offsets(name)
+            return self.topics.get(name) or await self.look_up(name, is_compact=topic.compact)
         except LookupError:
             if _REPLIES.fullmatch(name) and not is_own:
                 raise
-            ends = await self._create(topic)
-        values: dict[str, Any] = {}
+        await self._create(topic)
+        return await self.look_up(name)
+
+    async def look_up(self, name: str, *, is_compact: bool = False) -> Known:
+        """Learn what a topic is like now. Warn if it *is_compact* only by its declaration."""
+        found, values = await self.describe(name), dict[str, Any]()
         with suppress(PermissionError, LookupError):
             resource = kafka_admin.ConfigResource("topic", name)
-            (found,) = await self.ask(f"cannot look up {name!r}", "describe_configs", [resource])
-            values = {key: entry.value for key, entry in found.items()}
+            (config,) = await self.ask(f"cannot look up {name!r}", "describe_configs", [resource])
+            values = {key: entry.value for key, entry in config.items()}
         limit = int(values.get("max.message.bytes", 2**20))
         limit = min(limit, int(self.settings.config.get("message.max.bytes", _LARGEST)))
-        self.topics[name] = Known(len(ends), limit, "compact" in values.get("cleanup.policy", ""))
-        if topic.compact and values and not self.topics[name].is_compact:
+        compacts = "compact" in values.get("cleanup.policy", "")
+        if is_compact and values and not compacts:
             log.warning("the topic %s loses old keys: set its cleanup.policy to compact", name)
+        self.topics[name] = Known(str(found.topic_id), len(found.partitions), limit, compacts)
+        return self.topics[name]
 
     async def _create(self, topic: Topic[Any]) -> dict[int, int]:
         name, what = topic.name, f"cannot create the topic {topic.name!r}"
         if not self.settings.creates:
-            missing = f"Kafka at {self.settings} has no topic {name!r}"
+            missing = f"{self._server} has no topic {name!r}"
             raise ValueError(f"{missing}; create it, or write KafkaBroker(..., creates=True)")
         config = {"cleanup.policy": "compact"} if topic.compact else {}
         config |= {"max.message.bytes": str(_LARGEST)} if name.endswith(LETTERS) else {}
@@ -324,38 +342,83 @@ class Cluster:
 
     # ------------------------------------------------------------ writing
 
-    def check(self, record: Record) -> None:
-        """Refuse a record that its topic would refuse, as far as the topic is known."""
-        if (known := self.topics.get(record.topic.name)) is None:
+    def check(self, record: Record) -> Record:
+        """Return a record, unless Kafka would refuse it, as far as that is known."""
+        name, size = record.topic.name, record.size
+        until, why = self._refused.get(_likeness(record), (0, ""))
+        if why and monotonic() < until:
+            raise Unencodable(f"{size} bytes", why)
+        if (known := self.topics.get(name)) is None:
             check_name(record.topic)
-            return
-        if record.partition is not None and record.partition >= known.partitions:
+        elif record.partition is not None and record.partition >= known.partitions:
             raise no_partition(record.topic, record.partition, known.partitions)
-        if record.size > known.limit:
-            what = f"the topic {record.topic.name!r} takes {known.limit}"
-            raise Unencodable(f"{record.size} bytes", f"{what}; raise its max.message.bytes")
+        elif size > known.limit:
+            what = f"the topic {name!r} takes {known.limit}"
+            raise Unencodable(f"{size} bytes", f"{what}; raise its max.message.bytes")
+        elif record.key is None and known.is_compact:
+            raise Unencodable(f"{size} bytes", f"the topic {name!r} is compact; give it a key")
+        return record
 
     def is_queued(self, producer: Any, record: Record, report: Callable[..., object]) -> bool:
-        """Queue a record if there is room. *report* gets an error or None, and the record."""
-        topic, value, key, headers, partition = record
+        """Queue a record if that is possible now. *report* gets Kafka's error or None."""
+        (topic, value, key, _, partition, _), headers = record, record.all_headers()
         where = -1 if partition is None else partition
         try:
             producer.produce(topic.name, value, key, where, report, headers=headers)
         except KafkaException as error:
-            raise self.refusal(topic.name, error.args[0]) from None
+            known = self.topics.get(topic.name)
+            if error.args[0].name() == "_UNKNOWN_PARTITION" and known and where < known.partitions:
+                return False  # the producer learns of it soon
+            report(error.args[0], None)
         except BufferError:
             return False
         return True
 
-    def refusal(self, name: str, cause: KafkaError) -> Exception:
+    def write(self, producer: Any, records: Iterable[Record]) -> None:
+        """Write records, and wait for them in a thread.
+
+        Kafka refuses a whole batch for one bad record. So the records of such a batch are written
+        one by one the next time, and one that is refused then is refused by `check` for a minute.
+        """
+        failed, now = list[Exception](), monotonic()
+        suspects = {it for it, (until, _) in list(self._refused.items()) if until > now}
+
+        def report(record: Record, error: Any, _: object) -> None:
+            if error is not None:
+                failed.append(self.refusal(record, error))
+                if _FOR_GOOD.search(error.name()):
+                    why = str(failed[-1]) if _likeness(record) in suspects else ""
+                    self._refused[_likeness(record)] = now + 60, why
+
+        for _, batch in groupby(records, lambda it: _likeness(it) in suspects and id(it)):
+            for record in batch:
+                while not failed and not self.is_queued(producer, record, partial(report, record)):
+                    producer.poll(TICK)
+            if producer.flush(self.settings.patience) or failed:
+                failed.sort(key=lambda it: isinstance(it, ConnectionError))  # these follow others
+                raise failed[0] if failed else self.error("cannot write records")
+
+    def refusal(self, record: Record, cause: KafkaError) -> Exception:
         """Return the error for a record that was not stored. Its topic may have changed."""
-        self.topics.pop(name, None)
-        return self.error(f"cannot write to the topic {name!r}", cause)
+        self.topics.pop(record.topic.name, None)
+        return self.error(f"cannot write to the topic {record.topic.name!r}", cause)
+
+
+def _likeness(record: Record) -> object:
+    """Return what a record is known by when its event is handled again."""
+    return record.topic.name, record.key, len(record.value or "")
 
 
 def poll(consumer: Any) -> tuple[list[Any], list[Any]]:
     """Return the next records, and apart from them the errors and the ends of partitions."""
     found = consumer.consume(2000, 0) or [it for it in [consumer.poll(TICK)] if it is not None]
+    for record in found:
+        try:
+            record.headers()
+        except (SystemError, UnicodeDecodeError):
+            record.set_headers([])  # another call would return a damaged list
+            place = f"{record.topic()}/{record.partition()}/{record.offset()}"
+            log.warning("%s is read without its headers: the name of one is not UTF-8", place)
     events = [it for it in found if it.error()]
     return [it for it in found if not it.error()] if events else found, events
 

@@ -1,4 +1,4 @@
-"""`Connection`: publishes, and serves subscribers without a group, for one event loop.
+"""`Connection`: publishes, serves subscribers without a group, and reads dead letters.
 
 A table must never get an old entry of its own process after a newer one. So the listeners receive
 an output to a compact topic once: when its transaction is committed, or when the reader finds it,
@@ -11,136 +11,136 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
-from effactor.topics._broker import Resent
+from effactor.topics._broker import Resent, no_group
 from effactor.topics._codecs import Encoded
+from effactor_interpreters.brokers.kafka import records
 from effactor_interpreters.brokers.kafka.cluster import TICK, Cluster, check_name, kafka, log
 from effactor_interpreters.brokers.kafka.consumer_group import LocalGroup
-from effactor_interpreters.brokers.kafka.operations import Operations
 from effactor_interpreters.brokers.kafka.reader import Reader
 from effactor_interpreters.brokers.kafka.records import NONE, ORIGIN, has_envelopes, read, write
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
-    from effactor.topics._broker import Listener
+    from effactor.topics._broker import Listener, StoredLetter
     from effactor.topics._topic import Key, Subscription, Topic
     from effactor_interpreters.brokers.kafka.broker import Settings
     from effactor_interpreters.brokers.kafka.records import Record
 
-
-@dataclass(eq=False)
-class _Wanted:
-    """A topic that this process listens to."""
-
-    topic: Topic[Any]
-    listeners: int = 0
-    # The records of this process that are still to be delivered, by origin and key; with senders.
-    unheard: dict[tuple[bytes, bytes | None], Any] = field(default_factory=dict[Any, Any])
+_CLOSING: Final = 15  # seconds; with the 10 of `App.stop`, less than the usual 30 before SIGKILL
 
 
 @final
-class Connection:
+class Connection(Cluster):
     """What the systems of one event loop have of a `KafkaBroker`."""
 
     def __init__(self, settings: Settings) -> None:
-        self.cluster: Final = Cluster(settings)
+        super().__init__(settings)
         self.listeners: Final[dict[Listener, None]] = {}
-        self.operations: Final = Operations(self.cluster, self.publish)
-        self._reader = Reader(self.cluster, self._receive)
-        self._wanted: dict[str, _Wanted] = {}
+        self.letters: Final[dict[bytes, tuple[StoredLetter, Any]]] = {}  # with records, by key
+        self._letter_reader = Reader(self, self._receive_letter)  # from the first question on
+        self._reader = Reader(self, self._receive)
+        self._wanted: dict[str, list[Topic[Any]]] = {}  # by name, once for each `listen`
+        # The senders of our records that are still to be delivered, by topic, origin and key.
+        self._unheard: dict[str, dict[object, Any]] = {}
         self._groups: dict[tuple[str, str | None], LocalGroup] = {}
         self._id, self._numbers = uuid4().hex.encode(), count()
-        self._producer = self.cluster.producer()
+        self._producer = self.producer()
         self._unsent: set[asyncio.Future[Any]] = set()
         self._reports: deque[tuple[Any, ...]] = deque()  # from the producer's thread
         self._is_open = True
-        self._serving = self.cluster.loop.create_task(self.cluster.in_thread(self._serve))
+        self._serving = self.loop.create_task(self.in_thread(self._serve))
+        _watching = self.spawn(self._watch())
 
     def _serve(self) -> None:
         """Let the producer and the admin client report, until the end; then close them."""
-        loop, producer, admins = self.cluster.loop, self._producer, self.cluster.admins
-        while self._is_open and not loop.is_closed():
-            admins[-1].poll(0)
-            if admins[2:]:  # the requests of the oldest have timed out
-                admins.pop(0).__exit__(None, None, None)
-            if producer.poll(TICK) and self._reports:
+        while self._is_open and not self.loop.is_closed():
+            self.admins[-1].poll(0)
+            if self.admins[2:]:  # the requests of the oldest have timed out
+                self.admins.pop(0).__exit__(None, None, None)
+            try:
+                self._producer.poll(TICK)
+            except kafka.KafkaException as error:  # a fatal one
+                log.warning("%s", self.error("the producer is made anew", error.args[0]))
+                failed, self._producer = self._producer, self.producer()
+                _end(failed)
+            if self._reports:
                 with suppress(RuntimeError):  # the loop is closed
-                    loop.call_soon_threadsafe(self._settle)
-        producer.purge()
-        for client in (producer, *admins):
+                    self.loop.call_soon_threadsafe(self._settle)
+        _end(self._producer)
+        for client in self.admins:
             client.__exit__(None, None, None)
+
+    async def _watch(self) -> None:
+        while True:
+            await asyncio.sleep(self.interval)
+            for name in {*self.topics, *self._reader.next}:
+                try:
+                    await self.look_up(name)
+                except LookupError:
+                    self.topics.pop(name, None)
+                except (OSError, ValueError):  # whoever needs the server reports this
+                    pass
 
     async def flush(self) -> None:
         """Wait for what was published, and for the commits of the groups that were left."""
-        cluster = self.cluster
-        if sending := [*self._unsent, *cluster.turns]:
-            await asyncio.wait(sending, timeout=cluster.settings.patience)
-        if leaving := [it.task for it in self._groups.values() if it.task and not it.members]:
-            await asyncio.wait(leaving, timeout=4 * cluster.settings.patience)
+        leaving = [it.task for it in self._groups.values() if it.task and not it.members]
+        if waited := [*self._unsent, *self.turns, *leaving]:
+            await asyncio.wait(waited, timeout=_CLOSING)
 
     async def close(self) -> None:
         """End all tasks and threads. What Kafka has not stored by now fails."""
         try:
             for member in [it for group in self._groups.values() for it in group.members]:
                 member.leave()
-            await self.flush()
-            await asyncio.gather(self._reader.close(), self.operations.reader.close())
+            await asyncio.gather(self.flush(), self._reader.close(), self._letter_reader.close())
         finally:
             self._is_open = False
-            for task in self.cluster.tasks:
+            for task in self.tasks:
                 task.cancel()
-        await asyncio.wait([self._serving, *self.cluster.tasks], timeout=self.cluster.timeout)
+        await asyncio.wait([self._serving, *self.tasks], timeout=2)
         self._settle()
         for stored in [it for it in self._unsent if not it.done()]:
-            stored.set_exception(self.cluster.error("a message was not stored before the end"))
+            stored.set_exception(self.error("a message was not stored before the end"))
 
     # ------------------------------------------------------------ publishing
 
     def prepare(self, *message: Any) -> Record:
         """As `records.write`, unless Kafka would refuse the record."""
-        self.cluster.check(record := write(*message))
-        return record
+        return self.check(write(*message))
 
     def publish(self, record: Record, sender: Any = None) -> Awaitable[None]:
         """Send a record; the result ends when Kafka has it."""
-        cluster, name = self.cluster, record.topic.name
-        stored: asyncio.Future[Any] = cluster.loop.create_future()
+        name, stored = record.topic.name, self.loop.create_future()
         self._unsent.add(stored)
         stored.add_done_callback(self._unsent.discard)
         if sender is not None:
             self.mark([record], sender)
-        if cluster.turns or name not in cluster.topics or not self._is_queued(record, stored):
-            sending = cluster.in_turn(self._send, record, stored)
-            sending.add_done_callback(partial(_pass_error, stored))
+
+        def report(error: Any, _: object) -> None:
+            self._reports.append((stored, record, error))
+
+        async def send() -> None:
+            await self.ensure(record.topic)
+            self.check(record)
+            while not stored.done() and not self.is_queued(self._producer, record, report):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+
+        waits = self.turns or name not in self.topics
+        if waits or not self.is_queued(self._producer, record, report):
+            self.in_turn(send).add_done_callback(partial(_pass_error, stored))
         return self._heard(name, stored) if record.topic.compact else stored
-
-    async def _send(self, record: Record, stored: asyncio.Future[Any]) -> None:
-        await self.cluster.ensure(record.topic)
-        self.cluster.check(record)
-        while not stored.done() and not self._is_queued(record, stored):  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
-
-    def _is_queued(self, record: Record, stored: asyncio.Future[Any]) -> bool:
-        def report(*outcome: Any) -> None:
-            self._reports.append((stored, *outcome))
-
-        try:
-            return self.cluster.is_queued(self._producer, record, report)
-        except Exception as error:
-            stored.set_exception(error)
-            return True
 
     def _settle(self) -> None:
         while self._reports:
-            stored, error, record = self._reports.popleft()
+            stored, record, error = self._reports.popleft()
             if not stored.done() and error is not None:
-                stored.set_exception(self.cluster.refusal(record.topic(), error))
+                stored.set_exception(self.refusal(record, error))
             elif not stored.done():
                 stored.set_result(None)
 
@@ -148,17 +148,17 @@ class Connection:
         await stored
         await self._reader.reach(name)
 
-    def mark(self, records: Iterable[Record], sender: Any = None) -> None:
+    def mark(self, written: Iterable[Record], sender: Any = None) -> None:
         """Give records an origin, by which the listeners of this process receive them once."""
         origin = b"%s/%d" % (self._id, next(self._numbers))
-        for record in records:
-            if (wanted := self._wanted.get(record.topic.name)) is not None:
+        for record in written:
+            if (unheard := self._unheard.get(record.topic.name)) is not None:
                 record.headers[ORIGIN] = origin
-                wanted.unheard[origin, record.key] = sender
+                unheard[origin, record.key] = sender
 
-    def committed(self, records: Iterable[Record]) -> None:
+    def deliver(self, written: Iterable[Record]) -> None:
         """Let the listeners receive the marked records of a transaction, if they have not."""
-        for topic, value, key, headers, _ in records:
+        for topic, value, key, headers, _, _ in written:
             if ORIGIN in headers:
                 pairs = list(headers.items())
                 self._receive(kafka.Message(topic.name, key=key, value=value, headers=pairs))
@@ -168,36 +168,35 @@ class Connection:
     def listen(self, topic: Topic[Any], *, temporary: bool) -> Callable[[], None]:
         """As `Broker.listen`."""
         check_name(topic)
-        cluster, name = self.cluster, topic.name
-        wanted = self._wanted.setdefault(name, _Wanted(topic))
+        wanted = self._wanted.setdefault(name := topic.name, [])
 
         async def begin() -> None:
             if self._wanted.get(name) is wanted:
-                await cluster.ensure(topic, is_own=temporary)
-                offsets = await cluster.offsets(name, "earliest" if temporary else "latest")
-                if self._wanted.get(name) is wanted:
-                    self._reader.follow(name, offsets)
+                await self.ensure(topic, is_own=temporary)
+                await self._reader.follow(name, "earliest" if temporary else "latest")
+            if name not in self._wanted:
+                self._reader.drop(name)
 
         async def delete() -> None:
             try:
-                if cluster.topics.pop(name, None):
-                    await cluster.ask(f"cannot delete the topic {name!r}", "delete_topics", [name])
+                if self.topics.pop(name, None):
+                    await self.ask(f"cannot delete the topic {name!r}", "delete_topics", [name])
             except (OSError, LookupError) as error:
                 log.warning("%s", error)
 
         def end() -> None:
-            wanted.listeners -= 1
-            if not wanted.listeners:
-                del self._wanted[name]
+            wanted.pop()
+            if not wanted:
+                del self._wanted[name], self._unheard[name]
                 self._reader.drop(name)
                 if temporary and self._is_open:
-                    _deleting = cluster.in_turn(delete)
+                    _deleting = self.in_turn(delete)
 
-        wanted.listeners += 1
-        if wanted.listeners == 1:
-            first = [cluster.in_turn(begin)]  # now, and not when the next task begins
-            beginning = cluster.insist(lambda: first.pop() if first else cluster.in_turn(begin))
-            _task = cluster.spawn(beginning)
+        wanted.append(topic)
+        if len(wanted) == 1:
+            self._unheard[name] = {}
+            first = [self.in_turn(begin)]  # now, and not when the next task begins
+            _task = self.spawn(self.insist(lambda: first.pop() if first else self.in_turn(begin)))
         return end
 
     def _receive(self, record: Any) -> None:
@@ -206,23 +205,24 @@ class Connection:
             return
         origin = dict[str, Any](record.headers() or ()).get(ORIGIN) or b""
         if origin.startswith(self._id):
-            if (origin, record.key()) not in wanted.unheard:
+            if (origin, record.key()) not in self._unheard[name]:
                 return
-            sender = wanted.unheard.pop((origin, record.key()))
-        message, key = read(record, opens=has_envelopes(wanted.topic))
+            sender = self._unheard[name].pop((origin, record.key()))
+        message, key = read(record, opens=has_envelopes(wanted[0]))
         if type(message) is not Resent:
-            message = None if message is NONE and wanted.topic.compact else message
+            message = None if message is NONE and wanted[0].compact else message
             for listener in tuple(self.listeners):
                 if listener.wants(name):
                     listener.receive(name, message, key, sender)
 
     async def catch_up(self) -> None:
         """Wait until the listeners have received every compact topic up to its present end."""
-        await self.cluster.in_turn(asyncio.sleep, 0)
-        for name in [name for name, wanted in self._wanted.items() if wanted.topic.compact]:
-            if name in self._wanted and name not in self._reader.next:
-                raise self.cluster.error(f"cannot read the topic {name!r}")
-            await self._reader.reach(name)
+        await self.in_turn(asyncio.sleep, 0)
+        for topic in [it[0] for it in self._wanted.values() if it[0].compact]:
+            await self.ensure(topic)  # it may have been deleted
+            if topic.name in self._wanted and topic.name not in self._reader.next:
+                raise self.error(f"cannot read the topic {topic.name!r}")
+            await self._reader.reach(topic.name)
 
     async def latest(self, topic: Topic[Any]) -> dict[Key, Any]:
         """As `Broker.latest`."""
@@ -236,10 +236,10 @@ class Connection:
             elif key is not None and type(message) is Encoded:
                 found[key] = message
 
-        await self.cluster.in_turn(self.cluster.ensure, topic)
-        reader = Reader(self.cluster, receive)
+        await self.in_turn(self.ensure, topic)
+        reader = Reader(self, receive)
         try:
-            reader.follow(topic.name, await self.cluster.offsets(topic.name, "earliest"))
+            await reader.follow(topic.name)
             await reader.reach(topic.name)
         finally:
             await reader.close()
@@ -256,6 +256,58 @@ class Connection:
             self._groups = {at: it for at, it in self._groups.items() if not it.has_ended}
             self._groups[place] = LocalGroup(self, topic, str(place[1]), temporary=temporary)
         return self._groups[place]
+
+    # ------------------------------------------------------------ dead letters
+
+    def _receive_letter(self, record: Any) -> None:
+        self.letters.pop(record.key(), None)
+        if record.value() is not None and (letter := records.read_letter(record)) is not None:
+            self.letters[record.key()] = letter, record
+
+    async def read_letters(self, topic: str | None) -> None:
+        """Bring `letters` up to date, for one topic or for all."""
+        names = [records.letters_of(topic).name] if topic else list[str]()
+
+        def list_topics() -> None:
+            with self.explained("cannot list the topics"):
+                names.extend(self.admins[-1].list_topics(timeout=self.timeout).topics)
+
+        async def read_one(name: str) -> None:
+            with suppress(LookupError):
+                if name not in self._letter_reader.next:
+                    await self._letter_reader.follow(name)
+                await self._letter_reader.reach(name)
+
+        if not topic:
+            await self.in_thread(list_topics)
+        await asyncio.gather(*(read_one(it) for it in names if it.endswith(records.LETTERS)))
+
+    async def remove_letter(self, letter: StoredLetter, *, resends: bool) -> bool:
+        """Delete a dead letter, after it was sent again if that is wanted."""
+        await self.read_letters(letter.topic)
+        if (key := letter.entry.encode()) not in self.letters:
+            return False
+        if resends:
+            record = records.resent(self.letters[key][1], letter)
+            if all(name != letter.topic for name, _ in await self.committed(letter.group)):
+                raise no_group(letter)
+            if (known := await self.ensure(record.topic)).is_compact:
+                what = f"{letter.id} cannot be sent again: it would replace its key's last value"
+                raise LookupError(f"{what}; publish a new message, and drop the dead letter")
+            if record.size > known.limit:  # it has come compressed
+                config = {"compression.type": "gzip", "compression.level": 9}
+                await self.in_thread(lambda: self.write(self.producer(**config), [record]))
+            else:
+                await self.publish(record)
+        await self.publish(records.Record(records.letters_of(letter.topic), None, key, {}))
+        return True
+
+
+def _end(producer: Any) -> None:
+    """Close a producer. What it has not sent is reported as failed."""
+    with suppress(kafka.KafkaException):
+        producer.purge()
+        producer.__exit__(None, None, None)
 
 
 def _pass_error(stored: asyncio.Future[Any], task: asyncio.Task[None]) -> None:

@@ -12,6 +12,8 @@ its members. One thread polls the consumer all the time, so a slow handler keeps
   when it reads the changelogs to their ends, which it does before it hands out a message.
 - Rebalancing is eager. At a revocation nothing more is handed out, running handlers get 5 s, what
   is acknowledged is committed, and all is forgotten.
+- Offsets are committed only if the topic still has its id: in a new topic of the same name, they
+  would skip records. When the topic has got more partitions, the consumer leaves and joins again.
 - Every failure has one answer: abort, forget all that is not committed, and join again.
 
 Rejected: commits from another thread. They hang while the rebalance callback waits for them.
@@ -26,12 +28,13 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby, islice
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 from uuid import uuid4
 
+from effactor.errors import Unencodable
 from effactor.topics._broker import Batch, Output
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
-from effactor_interpreters.brokers.kafka.cluster import TICK, Cluster, kafka, log, places, poll
+from effactor_interpreters.brokers.kafka.cluster import RECREATED, TICK, kafka, log, places, poll
 from effactor_interpreters.brokers.kafka.records import has_envelopes, read, write_letter
 
 if TYPE_CHECKING:
@@ -75,8 +78,7 @@ class LocalGroup:
     """What this process has of one group of one topic. All of it belongs to the event loop."""
 
     def __init__(self, here: Connection, topic: Topic[Any], name: str, *, temporary: bool) -> None:
-        self.here: Final = here
-        self.cluster: Final[Cluster] = here.cluster
+        self.cluster: Final = here
         self.topic: Final = topic
         self.name: Final = name
         self.is_temporary: Final = temporary
@@ -91,8 +93,9 @@ class LocalGroup:
         self.generation: int = 0
         self.is_open: bool = False  # whether messages are handed out
         self._tried: dict[tuple[int, int], int] = {}  # of earlier assignments, by place of a record
-        self._catching_up: asyncio.Task[None] | None = None
-        beginning = here.cluster.in_turn(self._begin)  # if it fails, `_run` does it again
+        self._topic_id = ""
+        self._catching_up: asyncio.Future[None] = here.loop.create_future()
+        beginning = here.in_turn(self._begin)  # if it fails, `_run` does it again
         beginning.add_done_callback(lambda task: task.cancelled() or task.exception())
 
     @property
@@ -103,17 +106,35 @@ class LocalGroup:
     async def _begin(self) -> None:
         cluster, name = self.cluster, self.topic.name
         await cluster.ensure(self.topic)
+        known, firsts = await cluster.look_up(name), await cluster.offsets(name, "earliest")
+        if self._topic_id not in {"", known.id}:
+            log.error(RECREATED, name)
+            self.starts = firsts
+        self._topic_id = known.id
         if cluster.settings.start == "earliest" and not self.is_temporary:
-            self.starts = await cluster.offsets(name, "earliest")
-        elif not self.starts:
+            self.starts = firsts
+        elif self.starts:
+            self.starts = firsts | self.starts
+        else:
             self.starts = await cluster.offsets(name)
             if not self.is_temporary and (new := await self.without_offsets(list(self.starts))):
                 group = kafka.ConsumerGroupTopicPartitions(self.name, new)
                 with suppress(OSError):  # it has members; whoever gets the partitions does this
                     await cluster.ask("", "alter_consumer_group_offsets", [group])
 
+    @property
+    def goes_on(self) -> bool:
+        """Whether the consumer is needed, and knows all partitions."""
+        known = self.cluster.topics.get(self.topic.name)
+        return bool(self.members) and not (known and known.partitions > len(self.starts))
+
+    async def _check_topic(self) -> None:
+        if str((await self.cluster.describe(self.topic.name)).topic_id) != self._topic_id:
+            raise LookupError(f"the topic {self.topic.name!r} was recreated")
+
     async def without_offsets(self, numbers: list[int]) -> list[Any]:
         """Return where those of some partitions begin that have no committed offset."""
+        await self._check_topic()
         known, name = await self.cluster.committed(self.name), self.topic.name
         return places(name, {n: self.starts.get(n, 0) for n in numbers if (name, n) not in known})
 
@@ -139,7 +160,7 @@ class LocalGroup:
             await self.cluster.in_thread(_Session(self).run)
 
     def _failed(self, error: Exception) -> None:
-        if isinstance(error, PermissionError | ValueError):
+        if isinstance(error, PermissionError | ValueError) and str(error) != str(self.failure):
             self.failure = error
             self.wake()
         else:
@@ -151,7 +172,7 @@ class LocalGroup:
         """Begin with these partitions, and hand out their messages when the tables are ready."""
 
         async def catch_up() -> None:
-            await self.here.catch_up()
+            await self.cluster.catch_up()
             self.is_open, self.failure = True, None
             self.wake()
 
@@ -159,8 +180,7 @@ class LocalGroup:
         self._catching_up = self.cluster.spawn(self.cluster.insist(catch_up))
 
     def _hold(self, numbers: list[int]) -> None:
-        if self._catching_up is not None:
-            self._catching_up.cancel()
+        self._catching_up.cancel()
         if any(it.records for it in self.held):
             tries = self.rules.tries
             self._tried = {(it.number, it.offset): tries(at) for at, it in enumerate(self.held)}
@@ -185,11 +205,9 @@ class LocalGroup:
 
     async def drain(self) -> None:
         """Hand out nothing more, and wait a while for the running handlers."""
-        loop = self.cluster.loop
-        if self._catching_up is not None:
-            self._catching_up.cancel()
-        self.is_open, deadline = False, loop.time() + _DRAIN
-        while self.rules.is_busy and loop.time() < deadline:  # noqa: ASYNC110
+        self._catching_up.cancel()
+        self.is_open, deadline = False, monotonic() + _DRAIN
+        while self.rules.is_busy and monotonic() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(0.005)
 
     async def pending(self, *, is_last: bool) -> tuple[dict[int, int], list[Record], int]:
@@ -203,13 +221,15 @@ class LocalGroup:
         for number, (record, _) in enumerate(self.outputs):
             last[(record.topic.name, record.key) if record.topic.compact else number] = record
         records, outputs, cluster = list(last.values()), len(self.outputs), self.cluster
+        if offsets or (await cluster.ensure(self.topic)).id != self._topic_id:
+            await self._check_topic()
         for name, topic in {it.topic.name: it.topic for it in records}.items():
             if cluster.turns or name not in cluster.topics:
                 await cluster.in_turn(cluster.ensure, topic)
                 # From now on `prepare` refuses such a record, so that only its event fails.
                 for record in records:
                     cluster.check(record)
-        self.here.mark(it for it in records if it.topic.compact)
+        self.cluster.mark(it for it in records if it.topic.compact)
         return offsets, records, outputs
 
     async def stored(self, offsets: dict[int, int], records: list[Record], outputs: int) -> None:
@@ -218,7 +238,7 @@ class LocalGroup:
             held.committed = offsets.get(held.number, held.committed)
         self.starts |= offsets
         done, self.outputs = self.outputs[:outputs], self.outputs[outputs:]
-        self.here.committed(records)
+        self.cluster.deliver(records)
         for output in done:
             output.done(True)  # noqa: FBT003
 
@@ -264,7 +284,7 @@ class _Session:
     def _consume(self) -> None:
         cluster, consumer = self._cluster, self._consumer
         full, polled, committed = set[int](), 0.0, 0.0
-        while self._group.members:
+        while self._group.goes_on:
             records: dict[int, list[Any]] = {}
             if full - self._paused and monotonic() < polled + 0.25:
                 sleep(0.01)  # a pause would throw away what librdkafka has fetched
@@ -321,19 +341,9 @@ class _Session:
             timeouts = {"transaction.timeout.ms": limit, "message.timeout.ms": limit}
             self._producer = cluster.producer(**timeouts, **{"transactional.id": uuid4().hex})
             self._producer.init_transactions(patience)
-        failed: list[Exception] = []
-
-        def delivered(error: Any, record: Any) -> None:
-            if error is not None:
-                failed.append(cluster.refusal(record.topic(), error))
-
         self._producer.begin_transaction()
         try:
-            for record in records:
-                while not cluster.is_queued(self._producer, record, delivered):
-                    self._producer.poll(TICK)
-            if self._producer.flush(patience) or failed:
-                raise failed[0] if failed else cluster.error("cannot write a transaction")
+            cluster.write(self._producer, records)
             if offsets:
                 self._producer.send_offsets_to_transaction(offsets, self._generation, patience)
             self._producer.commit_transaction(patience)
@@ -357,7 +367,7 @@ class KafkaMember:
         group, found = self._group, None
         if group.failure is not None and group.failure is not self._raised:
             self._raised = group.failure
-            raise group.failure
+            raise group.failure.with_traceback(None)
         if group.is_open and self in group.members:
             ends = [held.first + len(held.records) for held in group.held]
             found = group.rules.take(self, ends, group.cluster.loop.time(), ahead=ahead)
@@ -373,7 +383,8 @@ class KafkaMember:
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """As `Member.acknowledge`. The next commit stores it."""
-        group, rules, place = self._group, self._group.rules, _messages(batch).place
+        group, place = self._group, cast("_Messages", batch.messages).place
+        rules = group.rules
         generation, lease = divmod(batch.lease, _LEASES)
         is_held = generation == group.generation and rules.holds(self, place, lease)
         for output in outputs:
@@ -398,13 +409,18 @@ class KafkaMember:
 
     def give_up(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that writes a message to the topic of dead letters."""
-        record = _messages(batch).records[number]
-        return Output(write_letter(record, batch, number, self._group.name, reason))
+        group, record = self._group, cast("_Messages", batch.messages).records[number]
+        try:
+            letter = group.cluster.check(write_letter(record, batch, number, group.name, reason))
+        except Unencodable as error:
+            reason = f"the record is only at {batch.place_of(number)} ({error.reason}): {reason}"
+            letter = write_letter(None, batch, number, group.name, reason)
+        return Output(letter)
 
     def count_try(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message, in this process."""
         del number
-        return Output(partial(self._group.rules.count_try, _messages(batch).place))
+        return Output(partial(self._group.rules.count_try, cast("_Messages", batch.messages).place))
 
     def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group. After the last member, the consumer commits and leaves, too."""
@@ -413,8 +429,3 @@ class KafkaMember:
         group.waiting.pop(self, None)
         group.rules.leave(self, is_tried=is_tried)
         group.wake()
-
-
-def _messages(batch: Batch) -> _Messages:
-    assert isinstance(batch.messages, _Messages)
-    return batch.messages

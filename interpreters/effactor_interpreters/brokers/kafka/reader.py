@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor_interpreters.brokers.kafka.cluster import log, places, poll
+from effactor_interpreters.brokers.kafka.cluster import RECREATED, log, places, poll
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -22,12 +22,15 @@ class Reader:
         self._cluster = cluster
         self._receive = receive
         self._errors: dict[str, Exception] = {}
+        self._ids: dict[str, str] = {}
         self._has_changed = False
         self._task: asyncio.Task[None] | None = None
 
-    def follow(self, name: str, offsets: dict[int, int]) -> None:
-        """Read a topic from these offsets on."""
-        self.next[name], self._has_changed = offsets, True
+    async def follow(self, name: str, which: str = "earliest") -> None:
+        """Read a topic from its start, or from its "latest" offsets."""
+        known = self._cluster.topics.get(name) or await self._cluster.look_up(name)
+        self.next[name] = await self._cluster.offsets(name, which)
+        self._ids[name], self._has_changed = known.id, True
         if self._task is None or self._task.done():
             self._task = self._cluster.spawn(self._cluster.insist(self._run))
 
@@ -69,6 +72,15 @@ class Reader:
 
     async def _deliver(self, records: list[Any], events: list[Any]) -> list[Any] | None:
         """Return where to read from now on, if that has changed. Then the records come again."""
+        for name, offsets in self.next.items():
+            known = self._cluster.topics.get(name)
+            if known and (known.id != self._ids[name] or known.partitions > len(offsets)):
+                if known.id != self._ids[name]:
+                    log.error(RECREATED, name)
+                    offsets.clear()
+                self.next[name] = dict.fromkeys(range(known.partitions), 0) | offsets
+                self._ids[name] = known.id
+                return []  # a new consumer knows the topic as it is
         if self._has_changed or not self.next:
             self._has_changed = False
             return [place for each in self.next.items() for place in places(*each)]

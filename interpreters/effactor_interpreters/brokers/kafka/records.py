@@ -19,6 +19,8 @@ from effactor.topics._codecs import Codec, Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor.topics._broker import Batch
 
 TYPE: Final = "effactor-type"
@@ -42,12 +44,17 @@ class Record(NamedTuple):
     key: bytes | None
     headers: dict[str, Any]
     partition: int | None = None
+    foreign: Sequence[tuple[str, Any]] = ()  # headers of another program, whose names may repeat
 
     @property
     def size(self) -> int:
         """A little more than its bytes at the server."""
-        headers = sum(len(name) + len(value or "") + 8 for name, value in self.headers.items())
-        return len(self.value or "") + len(self.key or "") + headers + 200
+        headers = [len(it) + len(data or "") + 8 for it, data in self.all_headers()]
+        return len(self.value or "") + len(self.key or "") + sum(headers) + 200
+
+    def all_headers(self) -> list[tuple[str, Any]]:
+        """Return the headers as they are written."""
+        return [*self.foreign, *self.headers.items()]
 
 
 class _Wrapped(msgspec.Struct):
@@ -143,22 +150,27 @@ def letters_of(name: str) -> Topic[Any]:
 
 
 def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str) -> Record:
-    """Return a record as a dead letter. Its key there is its place and its group."""
-    headers, value = dict[str, Any](record.headers() or ()), record.value()
-    headers.pop(ORIGIN, None)
+    """Return a record as a dead letter. Its key there is its place and its group.
+
+    Without a *record*, the letter only names the place.
+    """
+    why = reason.encode(errors="backslashreplace")
+    ours: dict[str, Any] = {_GROUP: group, _ID: batch.id_of(number), _REASON: why}
+    topic, key = letters_of(batch.topic), f"{batch.place_of(number)}/{group}".encode()
+    if record is None:
+        return Record(topic, b"", key, ours)
+    ours[_ITS_KEY], value = record.key(), record.value()
     if value is None:
-        headers[TYPE], value, _ = NONE
-    headers |= {_GROUP: group, _ID: batch.id_of(number), _ITS_KEY: record.key()}
-    headers[_REASON] = reason.encode(errors="backslashreplace")
-    key = f"{batch.place_of(number)}/{group}".encode()
-    return Record(letters_of(batch.topic), value, key, headers)
+        ours[TYPE], value, _ = NONE
+    foreign = [it for it in record.headers() or () if it[0] not in {ORIGIN, *ours}]
+    return Record(topic, value, key, ours, None, foreign)
 
 
 def read_letter(record: Any) -> StoredLetter | None:
     """Describe a record of a topic of dead letters; None if it is none."""
     headers = dict[str, Any](record.headers() or ())
     with suppress(KeyError, ValueError):
-        name, reason, data = _text(headers[_ID]), _text(headers[_REASON]), headers[_ITS_KEY]
+        name, reason, data = _text(headers[_ID]), _text(headers[_REASON]), headers.get(_ITS_KEY)
         topic, partition, _ = name.split("/")
         key = None if data is None else _text(data)
         resent, key = _read_all(record.value(), key, record.headers(), opens=False)
@@ -170,6 +182,9 @@ def read_letter(record: Any) -> StoredLetter | None:
 
 def resent(record: Any, letter: StoredLetter) -> Record:
     """Return the record that gives a dead letter back to its group."""
-    headers = {name: data for name, data in record.headers() if name != _REASON}
+    if _ITS_KEY not in (headers := dict[str, Any](record.headers())):
+        what = f"{letter.id} cannot be sent again: its dead letter only names its place"
+        raise LookupError(f"{what}; copy the record from there, and drop the dead letter")
+    kept = [it for it in record.headers() if it[0] not in {_REASON, _ITS_KEY}]
     topic: Topic[Any] = Topic(letter.topic, object, None, 1, Codec())
-    return Record(topic, record.value(), headers.pop(_ITS_KEY), headers, letter.partition)
+    return Record(topic, record.value(), headers[_ITS_KEY], {}, letter.partition, kept)
