@@ -318,7 +318,9 @@ async def test_a_missing_topic_is_created_and_an_existing_one_keeps_its_partitio
 
 
 @live
-async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(at: Kafka) -> None:
+async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
+    at: Kafka, caplog: pytest.LogCaptureFixture
+) -> None:
     await at.create(at.name)
     odd = [("effactor-key", "int"), ("effactor-type", b"\xff"), ("Faust-Ag-ReplyTo", None)]
     odd += [("hop", b"1"), ("hop", b"2")]
@@ -333,6 +335,7 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(at: Kafk
     headers = dict(letters[0].headers())
     assert headers["effactor-letter-id"] == f"{at.name}/0/0".encode()
     assert (headers["effactor-letter-key"], headers["effactor-type"]) == (b"\xff", b"\xff")
+    assert lines(caplog)[0].startswith(f"{at.name}/0/3 is read without its headers")
     assert await broker.resend((await broker.dead_letters(at.name))[-1])
     again = (await at.read(at.name, 5))[-1]
     assert (again.value(), again.headers()[3:5]) == (large, odd[3:])
@@ -671,9 +674,9 @@ async def test_without_a_server_the_start_fails_in_one_line(
         async def echo(values: StreamT[Any]) -> Any:
             yield values
 
-        with pytest.raises(ConnectionError, match="cannot look up the topic") as raised:
+        with pytest.raises(ConnectionError, match="cannot look up the topic"):
             await echo.ask(1)
-        assert "replies" not in str(raised.value)  # the first request's error, and no further wait
+        assert "replies" not in caplog.text  # the requests that waited have got the first error
         await app.stop()
         caplog.clear()
     with pytest.raises(ValueError, match=r"KafkaBroker: config: .*no\.such"):
