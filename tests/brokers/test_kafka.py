@@ -17,7 +17,8 @@ from collections import Counter
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from functools import partial, wraps
-from time import monotonic
+from struct import pack
+from time import monotonic, time
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -91,6 +92,27 @@ class Kafka:
         with kafka.Producer(self.config) as producer:
             for value in values:
                 producer.produce(name or self.name, value, **options)
+
+    def write_with_header_name(self, value: bytes, name: bytes) -> None:
+        """Send a Produce request by hand: confluent-kafka writes only names in UTF-8."""
+
+        def sized(data: bytes) -> bytes:
+            return bytes([2 * len(data)]) + data  # a varint of one byte
+
+        now, crc = int(time() * 1000), 0xFFFFFFFF
+        body = pack(">hiqqqhii", 0, 0, now, now, -1, -1, -1, 1)
+        body += sized(b"\0\0\0\1" + sized(value) + b"\2" + sized(name) + sized(b"x"))
+        for byte in body:  # CRC-32C
+            crc ^= byte
+            for _ in range(8):
+                crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+        batch = pack(">qiibI", 0, len(body) + 9, -1, 2, crc ^ 0xFFFFFFFF) + body
+        request = pack(">hhihhhiih", 0, 3, 1, -1, -1, 1, 30_000, 1, len(self.name))
+        request += self.name.encode() + pack(">iii", 1, 0, len(batch)) + batch
+        host, port = self.address.split(":")
+        with socket.create_connection((host, int(port))) as server:
+            server.sendall(pack(">i", len(request)) + request)
+            server.recv(1000)
 
     async def read(self, name: str, count: int = 0) -> list[Any]:
         """Return all committed records of a topic, when it has so many."""
@@ -327,7 +349,7 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
     large = b"x" * 1_500_000  # which its topic takes only compressed
     at.config |= {"message.max.bytes": 2**21, "compression.type": "gzip"}
     at.write(b"{", None, large, key=b"\xff", headers=odd)
-    at.write(order("after"), headers=[(b"caf\xe9", b"x")])
+    at.write_with_header_name(order("after"), b"caf\xe9")
     system = await at.system(broker := at.broker())
     assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("after", 1)]
     letters = await at.read(f"{at.name}.dead-letters", 3)
