@@ -171,12 +171,14 @@ class Store:
             self._early.append((key, entry))
             return
         if isinstance(entry, Encoded):
+            name, data, _ = entry
             try:
                 entry = self.changelog.codec.decode(entry)
+                if not isinstance(entry, self.changelog.classes):
+                    raise Undecodable(name, data, "another program has written its changelog")
             except Undecodable as error:
                 hint = "let type= accept its stored values, or give the table a new name"
-                reason = f"{self.where}: {error.reason}; {hint}"
-                raise Undecodable(entry.type_name, entry.data, reason) from None
+                raise Undecodable(name, data, f"{self.where}: {error.reason}; {hint}") from None
         old: Any = self.entries.get(key)
         if type(old) is type(entry) is Entry and "" != self._worker == old.worker != entry.worker:
             self._report(key, old.origin, entry.origin)
