@@ -266,7 +266,8 @@ class StreamT(Stream[V_co]):
             hint = "write group_by(..., name=...)"
             raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
         intake = self._open()
-        source, partitions = self.topic, self.topic.parts[0].partitions
+        source = self.topic
+        partitions = intake.system.topics.broker.count_partitions(source.parts[0])
         kind = object if self._steps else source.plain.type  # a step may make other events
         target = source.app.topic(
             f"{intake.group}.by-{called}", value_type=kind, partitions=partitions

@@ -63,6 +63,7 @@ class AppSystem:
         # All join their groups before any of them sends events to another.
         for agent in self._app.agents.values():
             self.instances += [Instance(agent) for _ in range(agent.concurrency)]
+        await self.system.topics.broker.start()  # then it knows the partitions, for `group_by`
         for instance in self.instances:
             self.run(instance.agent.name, instance.run, agent=True)
         for name, function in tasks:

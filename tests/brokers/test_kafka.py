@@ -30,7 +30,7 @@ from kafka_servers import new_name, until
 from worlds import Simulated
 
 from effactor import Actor, ActorSystem
-from effactor.errors import Unencodable
+from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import KafkaBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
@@ -314,6 +314,52 @@ async def test_a_worker_that_joins_or_leaves_causes_no_duplicates(at: Kafka) -> 
     await first.stop()
     await until(lambda: dict(totals) == {"a": 2000, "b": 2000})
     assert sorted(seen[0] + seen[1]) == list(range(4000))
+
+
+@live
+async def test_a_worker_gets_the_same_partitions_of_equal_topics(at: Kafka) -> None:
+    names = [f"{at.name}-{number}" for number in range(4)]
+    for name in names:
+        await at.create(name, 2)
+    for _ in range(2):
+        app = App(at.name, broker=at.broker())
+
+        @app.agent(app.topic(*names), name="reads")
+        async def _(events: StreamT[Any]) -> None:
+            async for _ in events:
+                pass
+
+        await at.start(app)
+    held: list[tuple[str, int]] = []
+    while len(held) != 8 or len({worker for worker, _ in held}) != 2:
+        group = await at.ask("describe_consumer_groups", [f"{at.name}-reads"])
+        assigned = [(it.client_id, it.assignment.topic_partitions) for it in group.members]
+        held = [(worker, place.partition) for worker, its in assigned for place in its]
+        await asyncio.sleep(0.05)
+    assert len(set(held)) == 2
+
+
+@live
+async def test_group_by_has_as_many_partitions_as_the_existing_topic(at: Kafka) -> None:
+    await at.create(at.name, 3)
+    app = App(at.name, broker=at.broker())
+
+    @app.agent(app.topic(at.name, value_type=Order), name="add")
+    async def _(orders: StreamT[Order]) -> None:
+        async for _ in orders.group_by("customer"):
+            pass
+
+    await at.start(app)
+    await until(lambda: at.partitions(f"{at.name}-add.by-customer"))
+    assert at.partitions(f"{at.name}-add.by-customer") == 3
+
+
+@live
+async def test_a_changelog_of_another_program_is_refused(at: Kafka) -> None:
+    await at.create(f"{at.name}-totals-changelog")
+    at.write(b"5", name=f"{at.name}-totals-changelog", key=b'"a"')
+    with pytest.raises(Undecodable, match=r"table 'totals': another program.*a new name"):
+        await counting(at, at.broker(), [])[0].start()
 
 
 @live

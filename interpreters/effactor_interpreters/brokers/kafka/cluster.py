@@ -24,6 +24,7 @@ from threading import Thread
 from time import monotonic
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from uuid import uuid4
 
 import confluent_kafka
 from confluent_kafka import KafkaError, KafkaException, TopicCollection, TopicPartition, admin
@@ -73,6 +74,8 @@ class Cluster:
     def __init__(self, settings: Settings) -> None:
         self.settings: Final = settings
         self._server = f"Kafka at {settings.servers}"
+        # Kafka sorts members by this id, so a process gets the same partitions of equal topics.
+        self._id = f"effactor-{uuid4().hex[:12]}"
         self.loop: Final = asyncio.get_running_loop()
         self.timeout: Final[float] = min(settings.patience, 8)  # of one request
         self.interval: Final[float] = self.timeout / 4  # between two looks at a topic
@@ -91,7 +94,7 @@ class Cluster:
     def _client(self, kind: Any, defaults: dict[str, Any], fixed: dict[str, Any]) -> Any:
         """Make a client. The user's settings replace the *defaults*, but not the *fixed* ones."""
         logger = SimpleNamespace(log=self._log)
-        ours = {"client.id": "effactor", "reconnect.backoff.max.ms": 1000, "logger": logger}
+        ours = {"client.id": self._id, "reconnect.backoff.max.ms": 1000, "logger": logger}
         fixed = fixed | {"bootstrap.servers": self.settings.servers, "error_cb": self._troubled}
         config = ours | defaults | dict(self.settings.config) | fixed
         try:
