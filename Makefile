@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka redis-server chromium kafka faust lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka redis-server chromium kafka postgres faust lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -35,6 +35,7 @@ help:
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
 	@echo "make kafka   get Apache Kafka for the tests, through Maven"
+	@echo "make postgres  install Postgres for the tests, without a running server"
 	@echo "make durations  measure again which tests are quick"
 	@echo "make coverage  run all tests, and print which lines were run"
 	@echo "make lint    check style, formatting, the import rules and the budgets of lines"
@@ -81,7 +82,7 @@ CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing \
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)
 
-test-all: $(EVERYTHING) redis-server chromium kafka faust
+test-all: $(EVERYTHING) redis-server chromium kafka postgres faust
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
@@ -118,7 +119,7 @@ test-versions: $(VERSIONS:%=.venv-%/pyvenv.cfg)
 
 # `coverage run -m pytest`, not `pytest --cov`: the plugins of pytest may import
 # effactor before a plugin for coverage starts to measure. It takes about twice as long.
-coverage: $(EVERYTHING) redis-server chromium kafka faust
+coverage: $(EVERYTHING) redis-server chromium kafka postgres faust
 	coverage erase
 	coverage run -m $(PYTEST) $(ALL_PATHS) $(PYTEST_ARGS)
 	coverage combine --quiet
@@ -143,6 +144,14 @@ install = command -v $(1) >/dev/null || { \
 
 redis-server chromium:
 	@$(call install,$@,$@)
+
+# The tests start a private server. The setting keeps Debian from making and starting another one.
+NO_CLUSTER := /etc/postgresql-common/createcluster.d/effactor.conf
+postgres:
+	@command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || { \
+		[ "$$(id -u)" = 0 ] || root=sudo; \
+		echo "create_main_cluster = false" | $$root install -D -m 644 /dev/stdin $(NO_CLUSTER) && \
+		{ $(call install,initdb,postgresql); }; status=$$?; $$root rm -f $(NO_CLUSTER); exit $$status; }
 
 # Apache Kafka's own jars, which need Java 17 or later. They are in .venv whatever VENV is:
 # tests/support/kafka_node.py looks for them there.

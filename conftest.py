@@ -61,6 +61,7 @@ pytest_plugins = [
     "common",
     "redis_servers",
     "kafka_servers",
+    "postgres_servers",
     "plugin_sessions",
     "pytester",
     "tiers",

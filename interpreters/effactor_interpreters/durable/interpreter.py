@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.durable.programs import Call
     from effactor_interpreters.runtime.virtual.registry import Actors
-    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.runtime.world import Store
 
 A = TypeVar("A")
 
@@ -68,7 +68,8 @@ class Durable:
             async, or return a program; each call is one step.
         shared: Objects that cannot be stored, such as clients, by name. In arguments and results
             of programs and steps, only their name is stored.
-        store: The file of persistent actors; by default the system's store, or else *where*.
+        store: The file of persistent actors, or a `postgresql://` URL; by default the system's
+            store, or else *where*.
 
     Raises:
         StoreFailed: If the file is not one of effactor, has a newer format, or stays locked.
@@ -92,7 +93,7 @@ class Durable:
         self._programs = Programs("Durable", programs, self._values)
         performer = Performer(system, {} if handlers is None else handlers, self._values)
         self._database = inner.database("Durable", "where", where)
-        self._given = None if store is None else inner.database("Durable", "store", store)
+        self._given = None if store is None else inner.store_at("Durable", store)
         register(system, "Durable", actors)
         self._journal = Journal(self._database, inner.world.now)
         self._parts = Parts(inner, self._journal, self._programs, performer)
@@ -102,7 +103,7 @@ class Durable:
         self._exits: AsyncExitStack | None = None  # while it is entered
 
     @property
-    def _store(self) -> Database:
+    def _store(self) -> Store:
         # Not fixed in the constructor: a second `Durable` would move the actors of an open one.
         return self._given or self._system.store or self._database
 
@@ -254,6 +255,7 @@ class Durable:
             raise RuntimeError("Durable: it is open already; enter it once")
         self._system.bind()
         await self._suspend()  # what remains if leaving was cancelled
+        await self._store.start()
         async with AsyncExitStack() as exits:
             await self._lock(exits)
             exits.callback(setattr, self._system, "store", self._system.store)

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from sqlite3 import Connection
 
     from effactor_interpreters.durable.programs import Call
+    from effactor_interpreters.runtime.world import Store
     from effactor_interpreters.storage.database import Database
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
@@ -220,7 +221,7 @@ class Journal:
             'the ids with "effactor runs list"'
         )
 
-    async def prune(self, seconds: float, store: Database) -> int:
+    async def prune(self, seconds: float, store: Store) -> int:
         """Delete old ended runs, and old replies in *store*; return the number of runs."""
         before, count = self.now() - seconds, 0
 
@@ -237,10 +238,8 @@ class Journal:
         # An unfinished run may repeat any message that it has sent.
         sql = f"SELECT min(at) FROM runs JOIN events ON run = id AND n = 0 WHERE {_UNFINISHED}"
         [(oldest,)] = await self.read(sql)
-        limit = [before, math.inf if oldest is None else oldest]
-        old = "SELECT rowid FROM replies WHERE at <= ? AND at < ? LIMIT 5000"
-        sql = f"DELETE FROM replies WHERE rowid IN ({old})"
-        while await store.transact(lambda db: db.execute(sql, limit).rowcount):
+        until = before if oldest is None else min(before, math.nextafter(oldest, -math.inf))
+        while await store.prune(until):
             pass
         return count
 

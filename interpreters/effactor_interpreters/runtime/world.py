@@ -5,7 +5,7 @@ The live world and the simulated one implement it. So the same runtime runs in b
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     import asyncio
@@ -22,6 +22,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.registry import Names
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.postgres import Postgres
+
+Store: TypeAlias = "Database | Postgres"
+"""Where persistent actors keep their states."""
 
 
 class Timer(Protocol):
@@ -125,6 +129,10 @@ class World(Protocol):
 
     def database(self, path: str) -> Database:
         """Open the store of this path."""
+        ...
+
+    def postgres(self, where: str, url: str) -> Store:
+        """Return the store of this URL, which has yet to connect."""
         ...
 
     def new_mailbox(self, cell: Cell) -> deque[Any]:

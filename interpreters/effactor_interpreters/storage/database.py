@@ -156,6 +156,34 @@ class Database:
             self._writer = asyncio.create_task(self._write(), context=Context())
         return await future
 
+    async def start(self) -> None:
+        """Do nothing: the constructor has opened the file."""
+
+    async def load(self, name: str, id_: str) -> tuple[int, str | None, str | None, str | None]:
+        """Return an actor's version and state, and the message and reply that this id had."""
+        sql = """SELECT version, state, message, body FROM actors LEFT JOIN replies
+            ON replies.name = actors.name AND id = ? WHERE actors.name = ?"""
+        row = await self.transact(lambda db: db.execute(sql, (id_, name)).fetchone(), writes=False)
+        return row or (0, None, None, None)
+
+    async def save(self, name: str, version: int, state: str, reply: tuple[Any, ...]) -> bool:
+        """Store a state and a reply, unless *version* is not the latest any more."""
+        change = """INSERT INTO actors VALUES (?, ?, ?) ON CONFLICT (name) DO UPDATE
+            SET version = excluded.version, state = excluded.state WHERE version = ?"""
+
+        def save(db: sqlite3.Connection) -> bool:
+            if has_won := db.execute(change, (name, version + 1, state, version)).rowcount == 1:
+                db.execute("INSERT INTO replies VALUES (?, ?, ?, ?, ?)", (name, *reply))
+            return has_won
+
+        return await self.transact(save)
+
+    async def prune(self, until: float) -> bool:
+        """Delete some of the replies up to this time; return whether there were any."""
+        old = "rowid IN (SELECT rowid FROM replies WHERE at <= ? LIMIT 5000)"
+        change = f"DELETE FROM replies WHERE {old}"  # noqa: S608 - no input is in it
+        return await self.transact(lambda db: db.execute(change, [until]).rowcount > 0)
+
     async def _write(self) -> None:
         while self._waiting:
             batch, self._waiting = self._waiting, []

@@ -22,7 +22,6 @@ Rejected:
 from __future__ import annotations
 
 from asyncio import CancelledError
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast, final
 
 from typing_extensions import override
@@ -36,32 +35,14 @@ from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
-    from sqlite3 import Connection
-
     from effactor.actors._middleware import MiddlewareContext, Next
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System
-    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.runtime.world import Store
 
 ATTEMPTS: Final = 100
 """How often one message may lose against other writers."""
-
-
-def _load(name: str, id_: str, db: Connection) -> tuple[int, str | None, str | None, str | None]:
-    """Return the version, the state, and the message and reply that this id had before."""
-    query = """SELECT version, state, message, body FROM actors LEFT JOIN replies
-        ON replies.name = actors.name AND id = ? WHERE actors.name = ?"""
-    return db.execute(query, (id_, name)).fetchone() or (0, None, None, None)
-
-
-def _save(name: str, version: int, state: str, reply: tuple[Any, ...], db: Connection) -> bool:
-    """Store a state and a reply, unless *version* is not the latest any more."""
-    change = """INSERT INTO actors VALUES (?, ?, ?) ON CONFLICT (name) DO UPDATE
-        SET version = excluded.version, state = excluded.state WHERE version = ?"""
-    if has_won := db.execute(change, (name, version + 1, state, version)).rowcount == 1:
-        db.execute("INSERT INTO replies VALUES (?, ?, ?, ?, ?)", (name, *reply))
-    return has_won
 
 
 def check(system: System, kind: str, parent: Cell | None, path: str, *, alone: bool) -> None:
@@ -87,15 +68,14 @@ class Persistence(Middleware):
 
     def __init__(self, cell: Cell) -> None:
         self._cell, self._values = cell, cell.system.values
-        self._store = cast("Database", cell.system.store)
+        self._store = cast("Store", cell.system.store)
         kind, path = cell.actor.__effactor_persistent__, cell.ref.path
         self._name = f"{kind}{path.removeprefix(f'{ROOT}{kind}')}"
         self._state: str | None = None  # as last stored; before that, as at the first message
 
     async def restore(self, id_: str = "") -> tuple[int, str | None, str | None]:
-        """Give the object its stored state, if there is one; return the rest of `_load`."""
-        load = partial(_load, self._name, id_)
-        version, state, message, reply = await self._store.transact(load, writes=False)
+        """Give the object its stored state, if there is one; return the rest of `load`."""
+        version, state, message, reply = await self._store.load(self._name, id_)
         if not id_ or state is not None:  # without a message, the object may be a new one
             self._state = state
         await self._reset()
@@ -145,7 +125,7 @@ class Persistence(Middleware):
                 has_failed, reply = type(outcome) is FailedWith, values.dumps(outcome)
                 state = before if has_failed else await self._encoded_state()
                 row = envelope.id, cell.system.world.now().timestamp(), what, reply
-                if await self._store.transact(partial(_save, self._name, version, state, row)):
+                if await self._store.save(self._name, version, state, row):
                     self._state = state
                 else:
                     reply = None

@@ -75,8 +75,9 @@ class ActorSystem:
         dead_letters: Number of dead letters to keep; 0 keeps none.
         dead_letter_bytes: Largest memory for dead letters, in bytes. The size is an estimate.
         broker: The broker for published messages; None means a new `MemoryBroker`.
-        store: The SQLite file of persistent actors, which is created if need be. Several processes
-            may share it. In a simulation it is kept in memory.
+        store: The SQLite file of persistent actors, which is created if need be, or a URL such as
+            `postgresql://user:password@host/database` (extra `postgres`). Several processes may
+            share either. In a simulation it is kept in memory.
         renames: The classes of stored values that were renamed or moved, by their old names:
             `{"shop.Receipt": Invoice}`.
         world: The world in which the system runs; None means the running event loop.
@@ -510,15 +511,17 @@ class ActorSystem:
         return System.here(where).public
 
     async def __aenter__(self) -> Self:
-        """Attach the system to the running loop, and connect its broker."""
+        """Attach the system to the running loop, and connect its store and its broker."""
         system = self._system
         system.enter()
-        if system.given_broker is not None:
-            try:
+        try:
+            for database in list(system.databases.values()):
+                await database.start()
+            if system.given_broker is not None:
                 await system.topics.broker.start()
-            except BaseException:
-                await self.__aexit__(None)
-                raise
+        except BaseException:
+            await self.__aexit__(None)
+            raise
         return self
 
     async def __aexit__(self, kind: object, *_error: object) -> None:

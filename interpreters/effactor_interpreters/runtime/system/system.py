@@ -5,14 +5,15 @@ from __future__ import annotations
 import asyncio
 import math
 import os
+import re
 import sys
 from contextvars import ContextVar
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count, seconds, waiting_time
+from effactor._arguments import count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
@@ -37,10 +38,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.runtime.world import World
+    from effactor_interpreters.runtime.world import Store, World
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.values import Values
 
+_SERVER: Final = re.compile(r"(?i)://|postgres[\w+]*:|password\s*=")
+"""What is meant for a server, even if it is misspelled. It may have a password."""
 _HERE: ContextVar[System | None] = ContextVar("effactor_system", default=None)
 """The system of the innermost `async with`."""
 
@@ -113,19 +116,19 @@ class System(Registry):
         self.given_broker = broker
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
-        self.databases: dict[str, Database] = {}  # closed at the end of its shutdown
+        self.databases: dict[str, Store] = {}  # closed at the end of its shutdown
         self.renames = renames
         if renames is not None:
             _ = self.values  # which checks them
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
         if store is not None:
-            self.store = self.database("ActorSystem", "store", store)
+            self.store = self.store_at("ActorSystem", store)
 
     @cached_property
-    def store(self) -> Database | None:
+    def store(self) -> Store | None:
         """Where persistent actors that start now keep their states."""
         path = self.late_store
-        return None if path is None else self.database("ActorSystem", "store", path)
+        return None if path is None else self.store_at("ActorSystem", path)
 
     @cached_property
     def activations(self) -> Activations:
@@ -143,14 +146,22 @@ class System(Registry):
 
     def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
         """Open a file once, so that its actors and its runs share their commits."""
-        check_type(where, argument, path, str | os.PathLike, "the path of a file")
+        wanted = f'{where}: {argument} must be the path of a file, such as "shop.db"'
+        if not isinstance(path, str | os.PathLike):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(f"{wanted}, got {type(path).__name__}; write str(...)")  # no password
         name = os.fspath(path)
-        if name in {"", ":memory:"} or "://" in name:
-            raise ValueError(f'{where}: {argument} must be the path of a file, such as "shop.db"')
+        if name in {"", ":memory:"} or _SERVER.search(name):
+            raise ValueError(wanted)
         name = os.path.normpath(name)
         if name not in self.databases:
             self.databases[name] = self.world.database(name)
-        return self.databases[name]
+        return cast("Database", self.databases[name])  # the keys of the others are URLs
+
+    def store_at(self, where: str, path: str | os.PathLike[str]) -> Store:
+        """Open a store of persistent actors: a file, or a database of Postgres."""
+        if isinstance(path, str) and _SERVER.search(path):
+            return self.databases.setdefault(path, self.world.postgres(where, path))
+        return self.database(where, "store", path)
 
     @override
     def __repr__(self) -> str:

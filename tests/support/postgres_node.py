@@ -1,0 +1,150 @@
+"""A private Postgres on the loopback interface, from the programs that `make postgres` installs.
+
+It needs only the standard library, because the demo uses it, too:
+
+    python tests/support/postgres_node.py COMMAND...
+
+runs a command with EFFACTOR_STORE=postgresql://..., and ends the server after it.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Final
+from uuid import uuid4
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+USER: Final = "tester"
+PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run
+
+_SETTINGS: Final = (
+    "--listen_addresses=127.0.0.1",
+    "--unix_socket_directories=",
+    "--fsync=off",  # the tests end processes, not the machine
+    "--shared_buffers=16MB",
+    "--dynamic_shared_memory_type=mmap",  # in its folder, so that nothing remains elsewhere
+)
+
+
+def _programs() -> Path:
+    """Find the folder of the server's programs; Debian keeps it out of PATH."""
+    found = shutil.which("initdb") or max(
+        Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=""
+    )
+    if not found:
+        raise FileNotFoundError("Postgres is not installed: run `make postgres`")
+    return Path(found).resolve().parent
+
+
+class PostgresNode:
+    """A server with the superuser `USER`. `new_database` gives the URL of an empty store."""
+
+    def __init__(self, folder: Path) -> None:
+        self._programs, self._folder = _programs(), folder
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port: Final[int] = free.getsockname()[1]
+        self.url: Final = self.url_of("postgres")
+        self.log: Final = folder / "postgres.log"
+        self.is_up = False
+        self._open = partial(subprocess.Popen[bytes], cwd=folder, start_new_session=True)
+        if os.getuid() == 0:  # Postgres refuses to run as root
+            _, _, user, group, *_ = pwd.getpwnam("nobody")
+            os.chown(folder, int(user), int(group))
+            self._open = partial(self._open, user=user, group=group, extra_groups=[])
+        (folder / "password").write_text(PASSWORD, encoding="utf-8")
+        (folder / "password").chmod(0o644)
+        options = "--auth=scram-sha-256", "--pwfile=password", "--no-sync", "--no-locale"
+        command = [self._programs / "initdb", "-U", USER, "-E", "UTF8", *options, "data"]
+        if self._open(command, stdout=subprocess.DEVNULL).wait():
+            raise RuntimeError("initdb has failed")
+        self.start()
+
+    def url_of(self, database: str, user: str = USER, password: str = PASSWORD) -> str:
+        """Return the URL of a database."""
+        return f"postgresql://{user}:{password}@127.0.0.1:{self.port}/{database}"
+
+    def new_database(self) -> str:
+        """Create an empty database, and return its URL."""
+        name = f"test_{uuid4().hex[:12]}"
+        self.sql(f"CREATE DATABASE {name}")
+        return self.url_of(name)
+
+    def sql(self, statement: str, url: str | None = None) -> list[str]:
+        """Run a statement, and return its rows, with | between their values."""
+        command = [self._programs / "psql", "-XAtq", "-c", statement, url or self.url]
+        return subprocess.check_output(command, text=True).splitlines()
+
+    def start(self) -> None:
+        """Start it with the data that it had, and wait until it serves."""
+        command = [self._programs / "postgres", "-D", "data", "-p", str(self.port), *_SETTINGS]
+        with self.log.open("wb") as log:
+            self.process = self._open(command, stdout=log, stderr=log)
+        # The pipe closes when this process ends, even by kill -9.
+        pid = self.process.pid
+        self._guard = subprocess.Popen(
+            ["/bin/sh", "-c", f"read _; kill -QUIT {pid}; kill -CONT {pid}"],
+            stdin=subprocess.PIPE,
+            start_new_session=True,
+        )
+        self.is_up = True
+        end = monotonic() + 120
+        while "ready to accept connections" not in (said := self.log.read_text(encoding="utf-8")):
+            if self.process.poll() is not None or monotonic() > end:
+                self.stop()
+                raise RuntimeError(f"Postgres has not started:\n{said}")
+            sleep(0.02)
+
+    def stop(self) -> None:
+        """End it and its children at once; the next start recovers as after a crash."""
+        self.is_up = False
+        self.resume()
+        self.process.send_signal(signal.SIGQUIT)
+        self.process.wait()
+        self._guard.kill()
+        self._guard.communicate()
+
+    def pause(self) -> None:
+        """Let it keep its connections and answer nothing."""
+        self._signal_all(signal.SIGSTOP)
+
+    def resume(self) -> None:
+        """End the pause."""
+        self._signal_all(signal.SIGCONT)
+
+    def _signal_all(self, number: int) -> None:
+        # Each child has a process group of its own.
+        self.process.send_signal(number)
+        for status in Path("/proc").glob("[0-9]*/status"):
+            with suppress(OSError):  # it has ended meanwhile
+                if b"\nPPid:\t%d\n" % self.process.pid in status.read_bytes():
+                    os.kill(int(status.parent.name), number)
+
+
+@contextmanager
+def new_postgres() -> Generator[PostgresNode]:
+    """Use a new server, with its data in a temporary folder."""
+    with TemporaryDirectory(prefix="postgres") as folder:
+        node = PostgresNode(Path(folder))
+        try:
+            yield node
+        finally:
+            if node.is_up:
+                node.stop()
+
+
+if __name__ == "__main__":
+    with new_postgres() as server:
+        sys.exit(subprocess.call(sys.argv[1:], env={**os.environ, "EFFACTOR_STORE": server.url}))

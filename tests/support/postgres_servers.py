@@ -1,0 +1,24 @@
+"""The fixtures for Postgres. `make test` leaves out the tests that use them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+from postgres_node import PostgresNode, new_postgres
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+
+@pytest.fixture(scope="session")
+def postgres_server() -> Iterator[PostgresNode]:
+    """The server of this process. A test that stops or pauses it lets it run again."""
+    with new_postgres() as server:
+        yield server
+
+
+@pytest.fixture
+def postgres_url(postgres_server: PostgresNode) -> str:
+    """The URL of an empty database."""
+    return postgres_server.new_database()
