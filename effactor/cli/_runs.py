@@ -57,7 +57,7 @@ def _using(file: Path, work: Callable[[Durable], Any], programs: Any = (), **mor
         raise WrongInput(f"{file} is empty; name the file of a Durable")
     try:
         return asyncio.run(use())
-    except (EffactorError, LookupError, TypeError, ValueError) as error:
+    except (EffactorError, ImportError, LookupError, TypeError, ValueError) as error:
         raise WrongInput(str(error)) from None
 
 
@@ -193,8 +193,8 @@ def _programs(target: str) -> Any:
 
 @runs.command(params=[*_OF_FILE])
 @click.option("--older-than", "age", metavar="AGE", required=True, help="Such as 90, 12h or 30d.")
-@click.option("--store", type=_FILE, help="The file of persistent actors, if it is not FILE.")
-def prune(file: Path, age: str, store: Path | None, *, as_json: bool) -> None:
+@click.option("--store", metavar="STORE", help="The file or URL of persistent actors, if not FILE.")
+def prune(file: Path, age: str, store: str | None, *, as_json: bool) -> None:
     """Delete old runs that have ended, and old replies of persistent actors.
 
     AGE is a number of seconds, or has one of the units s, m (minutes), h, d and w. The id of a
@@ -202,5 +202,7 @@ def prune(file: Path, age: str, store: Path | None, *, as_json: bool) -> None:
     """
     if not (given := re.fullmatch(r"(\d+(?:\.\d+)?) ?([smhdw]?)", age)):
         raise WrongInput(f"--older-than must be seconds, or such as 15m, 12h or 30d, got {age!r}")
+    if store and not re.search(r"\w\w:|=", store):  # the error would show the password of a URL
+        _FILE.convert(store, None, None)
     count = _using(file, lambda it: it.prune(float(given[1]) * _UNITS[given[2]]), store=store)
     _print({"deleted": count}, f"deleted runs: {count:,}", as_json=as_json)

@@ -16,6 +16,7 @@ import pytest
 from effactor_interpreters.storage import database
 
 if TYPE_CHECKING:
+    from postgres_node import PostgresNode
     from shell import Shell
 
 ORDERS = """
@@ -241,6 +242,24 @@ def test_prune_deletes_the_replies_in_another_store(shell: Shell) -> None:
     sql("UPDATE replies SET at = at - 1000", "cards.db")
     lines(shell, "prune shop.db --older-than 15m --store cards.db")
     assert sql("SELECT * FROM replies", "cards.db") == []
+
+
+def test_prune_deletes_the_old_replies_in_postgres(
+    shell: Shell, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    shell.write("purchases.py", ORDERS)
+    python(f"fill(store={postgres_url!r})")
+    all_ = "SELECT id FROM effactor_replies UNION ALL SELECT state FROM effactor_actors ORDER BY 1"
+    young = postgres_server.sql(all_, postgres_url)
+    assert young
+    old = "INSERT INTO effactor_replies SELECT 'b', n, 1, '', '' FROM generate_series(0, 5000) n"
+    postgres_server.sql(old, postgres_url)
+    prune = "prune shop.db --older-than 1d --store"
+    lines(shell, f"{prune} {postgres_url}")
+    assert postgres_server.sql(all_, postgres_url) == young
+    for wrong in f"{postgres_url}x", postgres_url.replace("//", "/"):
+        said = shell.effactor("runs", *prune.split(), wrong)
+        assert (said.status, said.err.count("\n"), "sesame" in said.err) == (2, 1, False)
 
 
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:

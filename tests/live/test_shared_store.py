@@ -1,8 +1,8 @@
-"""Several real processes share one file as the store of the same persistent actor."""
+"""Several real processes share one file, or one Postgres, as the store of the same actor."""
 
 from __future__ import annotations
 
-import json
+import signal
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -11,9 +11,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
-HOST = """
+pytestmark = pytest.mark.slow
+
+WORKER = """
 import asyncio, sys
 from effactor import Actor, ActorSystem, SendOptions, virtual
 
@@ -25,34 +28,90 @@ class Counter(Actor[int], persistent="counter"):
     def save_state(self): return self.count
     def load_state(self, state): self.count = state
 
-async def main():
+async def main(ids):
     async with ActorSystem(store=sys.argv[1]) as system:
-        print("ready", flush=True)
-        input()
-        ref, shared, own = virtual(Counter, "a"), [], []
-        for number in range(20):
-            shared.append(await system.ask(ref, 1, options=SendOptions(id=str(number))))
-            own.append(await system.ask(ref, 1))
-        print([shared, own])
+        for id in ids:
+            reply = None
+            while reply is None:
+                try:
+                    reply = await system.ask(virtual(Counter, "a"), 1, options=SendOptions(id=id))
+                except Exception as error:  # it was paused, or has lost against the others
+                    if not any(words in str(error) for words in ("no answer", "in a row")):
+                        raise
+            sys.stdout.write(f"{id} {reply}\\n")
+            sys.stdout.flush()
 
-asyncio.run(main())
+print("ready", flush=True)
+asyncio.run(main(input().split()))
 """
 
 
-@pytest.mark.slow
-def test_each_message_counts_once_whichever_process_handles_it(tmp_path: Path) -> None:
-    command = [sys.executable, "-c", HOST, str(tmp_path / "shop.db")]
-    with ExitStack() as stack:
+class Workers(ExitStack):
+    """Processes that send messages to one counter, and the replies that they have reported."""
+
+    def __init__(self, store: str) -> None:
+        super().__init__()
+        self.replies: dict[str, int] = {}
+        self._command = [sys.executable, "-W", "error", "-c", WORKER, store]
+
+    def start(self, *ids: list[str]) -> list[subprocess.Popen[str]]:
+        """Let one process for each list of ids open the store, all at the same time."""
         pipe = subprocess.PIPE
-        hosts = [
-            stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True))
-            for _ in range(3)
-        ]
-        for host in hosts:
-            assert host.stdout is not None
-            assert host.stdout.readline() == "ready\n"
-        for host in hosts:
-            print(file=host.stdin, flush=True)
-        shared, own = zip(*(json.loads(host.communicate()[0]) for host in hosts), strict=True)
-    assert shared[0] == shared[1] == shared[2]
-    assert sorted([*shared[0], *own[0], *own[1], *own[2]]) == list(range(1, 81))
+        all_ = [subprocess.Popen(self._command, stdin=pipe, stdout=pipe, text=True) for _ in ids]
+        for worker in all_:
+            self.callback(self.enter_context(worker).kill)
+        for worker in all_:
+            assert worker.stdout is not None
+            assert worker.stdout.readline() == "ready\n"
+        for worker, own in zip(all_, ids, strict=True):
+            print(*own, file=worker.stdin, flush=True)
+        return all_
+
+    def hear(self, worker: subprocess.Popen[str], most: int | None = None) -> None:
+        """Read some replies, or all. Each id has the same reply in all processes."""
+        assert worker.stdout is not None
+        for count, line in enumerate(worker.stdout, 1):
+            id_, reply = line.split()
+            assert self.replies.setdefault(id_, int(reply)) == int(reply)
+            if count == most:
+                return
+        assert most is None
+        assert worker.wait() in {0, -signal.SIGKILL}
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def workers(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Workers]:
+    is_file = request.param == "sqlite"
+    store = tmp_path / "shop.db" if is_file else request.getfixturevalue("postgres_url")
+    with Workers(str(store)) as workers:
+        yield workers
+
+
+def ids_of(name: str, count: int) -> list[str]:
+    """Mix ids that all workers send with ids of this one."""
+    return [id_ for number in range(count) for id_ in (str(number), f"{name}{number}")]
+
+
+def test_each_id_counts_once_also_if_its_process_is_killed(workers: Workers) -> None:
+    ids = [ids_of(name, 40) for name in "abc"]
+    first = workers.start(*ids)
+    for worker in first[:2]:
+        workers.hear(worker, 15)
+        worker.kill()
+    for worker in *first, *workers.start(*ids[:2]):
+        workers.hear(worker)
+    assert sorted(workers.replies.values()) == list(range(1, 161))
+
+
+# On SQLite, a process that is paused in a transaction has the lock of the file.
+@pytest.mark.parametrize("workers", ["postgres"], indirect=True)
+def test_a_paused_process_stops_no_other_and_overwrites_nothing(workers: Workers) -> None:
+    both = workers.start(ids_of("a", 150), ids_of("b", 150))
+    for turn in range(20):
+        paused, other = both[turn % 2], both[1 - turn % 2]
+        paused.send_signal(signal.SIGSTOP)
+        workers.hear(other, 20)
+        paused.send_signal(signal.SIGCONT)
+    for worker in both:
+        workers.hear(worker)
+    assert sorted(workers.replies.values()) == list(range(1, 451))

@@ -1,4 +1,4 @@
-"""Persistent actors: state, reply and id are stored in one transaction, in every world."""
+"""Persistent actors: state, reply and id are stored together, in every world and store."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ import threading
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
-from worlds import in_one_of_each, in_one_world
+from worlds import ONE_OF_EACH, WORLDS, World, in_one_world, marks_of
 
 from effactor import (
     Actor,
@@ -40,10 +40,49 @@ from effactor.middleware import RetryMiddleware
 from effactor.programs import stash
 from effactor_interpreters.runtime.middleware import persistence
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage.postgres import Postgres
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
     from pathlib import Path
+
+
+A = TypeVar("A")
+
+
+class OnPostgres:
+    """Actors on asyncio, by the real clock, with their store on a server."""
+
+    name = "postgres"
+
+    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+        async def main() -> A:
+            async with ActorSystem() as system:
+                return await body(system)
+
+        return asyncio.run(main())
+
+
+def and_postgres(worlds: list[World]) -> list[Any]:
+    on_sqlite = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in worlds]
+    return [*on_sqlite, pytest.param(OnPostgres(), id="postgres", marks=pytest.mark.slow)]
+
+
+in_one_of_each = pytest.mark.parametrize("world", and_postgres(ONE_OF_EACH))
+on_both_stores = pytest.mark.parametrize("world", and_postgres(WORLDS[:1]))
+
+
+@pytest.fixture(params=and_postgres(WORLDS))
+def world(request: pytest.FixtureRequest) -> World:
+    one: World = request.param
+    return one
+
+
+@pytest.fixture
+def store(world: World, request: pytest.FixtureRequest, tmp_path: Path) -> str:
+    if not isinstance(world, OnPostgres):
+        return str(tmp_path / "shop.db")
+    return str(request.getfixturevalue("postgres_server").new_schema())
 
 
 class Declined(Exception):
@@ -101,15 +140,15 @@ def inside(system: ActorSystem, path: str = "/ada") -> Any:
     return system_of(system).cells[path].actor
 
 
-def with_store(system: ActorSystem, folder: Path) -> Any:
+def with_store(system: ActorSystem, store: str) -> Any:
     """Give the system of a world a store, and return that."""
     inner = system_of(system)
-    inner.store = inner.database("test", "store", folder / "shop.db")
+    inner.store = inner.store_at("test", store)
     return inner.store
 
 
-async def ada(system: ActorSystem, folder: Path, cls: Any = Card, **how: Any) -> ActorRef[Any]:
-    with_store(system, folder)
+async def ada(system: ActorSystem, store: str, cls: Any = Card, **how: Any) -> ActorRef[Any]:
+    with_store(system, store)
     return await system.spawn(cls, "ada", **how)
 
 
@@ -121,14 +160,19 @@ async def stored(system: ActorSystem) -> list[Any]:
 
     count, store = "SELECT count(*) FROM replies", system_of(system).store
     assert store is not None
+    if isinstance(store, Postgres):
+        query = """SELECT ARRAY(SELECT (name, state) FROM effactor_actors), count(*)
+            FROM effactor_replies"""
+        states, replies = await store._row(query)  # pyright: ignore[reportPrivateUsage]
+        return [*states, replies]
     return await store.transact(read, writes=False)
 
 
 # ---------------------------------------------------------------- state and replies
 
 
-async def test_the_state_is_stored_before_the_reply(system: ActorSystem, tmp_path: Path) -> None:
-    card = await ada(system, tmp_path)
+async def test_the_state_is_stored_before_the_reply(system: ActorSystem, store: str) -> None:
+    card = await ada(system, store)
     assert await card.ask(Charge(5)) == 5
     assert await stored(system) == [("card/ada", "5"), 1]
     await card.tell(Charge(5))
@@ -140,14 +184,14 @@ async def test_the_state_is_stored_before_the_reply(system: ActorSystem, tmp_pat
     assert await (await system.spawn(Card, "bob")).ask(Charge(1)) == 1
 
 
-async def test_a_repeated_id_gets_the_first_reply(system: ActorSystem, tmp_path: Path) -> None:
-    card = await ada(system, tmp_path)
+async def test_a_repeated_id_gets_the_first_reply(system: ActorSystem, store: str) -> None:
+    card = await ada(system, store)
     assert [await card.ask(Charge(5), options=as_(id_)) for id_ in "abab"] == [5, 10, 5, 10]
     assert (inside(system).runs, inside(system).spent) == (2, 10)
 
 
-async def test_the_first_asker_gets_a_copy_too(system: ActorSystem, tmp_path: Path) -> None:
-    card, own = await ada(system, tmp_path), [1]
+async def test_the_first_asker_gets_a_copy_too(system: ActorSystem, store: str) -> None:
+    card, own = await ada(system, store), [1]
     reply: object = await card.ask(Charge(1, lambda _: own))
     assert reply == own
     assert reply is not own
@@ -155,9 +199,9 @@ async def test_the_first_asker_gets_a_copy_too(system: ActorSystem, tmp_path: Pa
 
 @in_one_of_each
 async def test_an_id_of_a_different_message_is_not_passed_over(
-    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    system: ActorSystem, store: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     await card.ask(Charge(5), options=as_("order"))
     with pytest.raises(ValueError, match="id 'order' of a different Charge; give each message"):
         await card.ask(Refund(5), options=as_("order"))
@@ -168,9 +212,9 @@ async def test_an_id_of_a_different_message_is_not_passed_over(
 
 
 async def test_a_declared_failure_is_stored_without_its_change(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, store: str
 ) -> None:
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     declined = Charge(5, raising(Declined("limit")))
     failing = Charge(5, lambda _: free_sleep(0).then(fail("no")))
     for _ in range(2):
@@ -186,9 +230,9 @@ async def test_a_declared_failure_is_stored_without_its_change(
 
 
 async def test_another_error_stores_nothing_and_the_restart_loads_the_state(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, store: str
 ) -> None:
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     await card.ask(Charge(1))
     first = inside(system)
     with pytest.raises(OSError, match="down"):
@@ -199,8 +243,8 @@ async def test_another_error_stores_nothing_and_the_restart_loads_the_state(
     assert inside(system).at_start == 1
 
 
-async def test_a_cancellation_stores_nothing(system: ActorSystem, tmp_path: Path) -> None:
-    card, token = await ada(system, tmp_path), CancellationToken()
+async def test_a_cancellation_stores_nothing(system: ActorSystem, store: str) -> None:
+    card, token = await ada(system, store), CancellationToken()
 
     async def cancelled(_card: Card) -> None:
         token.cancel()
@@ -221,9 +265,9 @@ UNSTORABLE: list[Callable[[Card], object]] = [
 @in_one_of_each
 @pytest.mark.parametrize("then", UNSTORABLE, ids=["reply", "state"])
 async def test_a_value_that_cannot_be_stored_changes_nothing(
-    system: ActorSystem, tmp_path: Path, then: Any
+    system: ActorSystem, store: str, then: Any
 ) -> None:
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     await card.ask(Charge(1))
     with pytest.raises(Unencodable, match="lock"):
         await card.ask(Charge(5, then))
@@ -231,7 +275,8 @@ async def test_a_value_that_cannot_be_stored_changes_nothing(
     assert await card.ask(Charge(1)) == 2
 
 
-async def test_the_stored_name_has_neither_class_nor_system(tmp_path: Path) -> None:
+@on_both_stores
+async def test_the_stored_name_has_neither_class_nor_system(store: str) -> None:
     class Moved(Actor[Any], persistent="card"):
         def on_receive(self, message: Any) -> Any:
             return self.spent
@@ -242,9 +287,9 @@ async def test_the_stored_name_has_neither_class_nor_system(tmp_path: Path) -> N
         def load_state(self, state: Any) -> None:
             self.spent = state
 
-    async with ActorSystem("one", store=tmp_path / "shop.db") as system:
+    async with ActorSystem("one", store=store) as system:
         await system.ask(virtual(Card, "ada"), Charge(5))
-    async with ActorSystem("other", store=tmp_path / "shop.db") as system:
+    async with ActorSystem("other", store=store) as system:
         assert await system.ask(virtual(Moved, "ada"), None) == 5
     assert virtual(Moved, "ada") == ActorRef.at("/virtual/card/ada")
 
@@ -253,21 +298,21 @@ async def test_the_stored_name_has_neither_class_nor_system(tmp_path: Path) -> N
 
 
 async def test_each_retry_of_middleware_begins_with_the_stored_state(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, store: str
 ) -> None:
     def flaky(card: Card) -> Any:
         if card.runs < 3:
             raise OSError
         return card.spent
 
-    card = await ada(system, tmp_path, middlewares=[RetryMiddleware(recurs(3))])
+    card = await ada(system, store, middlewares=[RetryMiddleware(recurs(3))])
     assert await card.ask(Charge(5, flaky)) == 5
 
 
 async def test_a_stashed_message_is_stored_when_it_is_handled(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, store: str
 ) -> None:
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     late = Charge(5, lambda card: stash() if card.spent == 5 else card.spent)
     reply = card.ask_nowait(late)
     assert await card.ask(Charge(1, lambda card: card.context.unstash_all())) == 1
@@ -275,7 +320,7 @@ async def test_a_stashed_message_is_stored_when_it_is_handled(
     assert await stored(system) == [("card/ada", "6"), 2]
 
 
-async def test_hooks_may_wait_and_notices_are_messages(system: ActorSystem, tmp_path: Path) -> None:
+async def test_hooks_may_wait_and_notices_are_messages(system: ActorSystem, store: str) -> None:
     seen = asyncio.Event()
 
     class Watcher(Card):
@@ -291,7 +336,7 @@ async def test_hooks_may_wait_and_notices_are_messages(system: ActorSystem, tmp_
         def load_state(self, state: Any) -> Any:
             return free_sleep(0).then(pure(state)).map(super().load_state)
 
-    card = await ada(system, tmp_path, Watcher)
+    card = await ada(system, store, Watcher)
     await card.ask(Charge(1, lambda card: card.context.watch(ActorRef.at("/nobody"))))
     await seen.wait()
     with pytest.raises(Declined):
@@ -301,22 +346,22 @@ async def test_hooks_may_wait_and_notices_are_messages(system: ActorSystem, tmp_
 
 
 @in_one_of_each
-async def test_handlers_may_run_in_threads(system: ActorSystem, tmp_path: Path) -> None:
-    card = await ada(system, tmp_path, dispatcher="thread")
+async def test_handlers_may_run_in_threads(system: ActorSystem, store: str) -> None:
+    card = await ada(system, store, dispatcher="thread")
     assert [await card.ask(Charge(5), options=as_(id_)) for id_ in "aab"] == [5, 5, 10]
 
 
 @in_one_of_each
-async def test_a_streamed_reply_is_refused(system: ActorSystem, tmp_path: Path) -> None:
-    card = await ada(system, tmp_path)
+async def test_a_streamed_reply_is_refused(system: ActorSystem, store: str) -> None:
+    card = await ada(system, store)
     with pytest.raises(TypeError, match="cannot stream its reply; use ask"):
         await anext(card.ask_stream(Charge(5)))
     assert inside(system).runs == 0
 
 
 @in_one_of_each
-async def test_a_snapshot_is_only_the_first_state(system: ActorSystem, tmp_path: Path) -> None:
-    card = await ada(system, tmp_path)
+async def test_a_snapshot_is_only_the_first_state(system: ActorSystem, store: str) -> None:
+    card = await ada(system, store)
     await system.load_state({"/ada": 100})
     assert await card.ask(Charge(5)) == 105
     await system.load_state({"/ada": 100})
@@ -333,40 +378,41 @@ async def refunded_meanwhile(system: ActorSystem, card: Card) -> Any:
     return card.spent
 
 
-async def test_a_writer_that_loses_begins_again(system: ActorSystem, tmp_path: Path) -> None:
+async def test_a_writer_that_loses_begins_again(system: ActorSystem, store: str) -> None:
     async def charged_meanwhile(card: Card) -> Any:
         if card.runs == 1:
             await system.ask(virtual(Card, "ada"), Charge(100))
         return card.spent
 
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     assert await card.ask(Charge(5, charged_meanwhile)) == 105
     assert await stored(system) == [("card/ada", "105"), 2]
 
 
 async def test_a_withdrawn_charge_does_not_land_behind_its_refund(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, store: str
 ) -> None:
     async def withdrawn(card: Card) -> Any:
         asking.cancel()
         await asyncio.wait([asking])
         return await refunded_meanwhile(system, card)
 
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     asking = asyncio.create_task(card.ask(Charge(5, withdrawn)))
     await asyncio.wait([asking])
     assert await card.ask(Refund(0)) == 0
     assert inside(system).runs == 1
 
 
-async def test_no_attempt_begins_after_the_deadline(tmp_path: Path) -> None:
+@on_both_stores
+async def test_no_attempt_begins_after_the_deadline(store: str) -> None:
     async def overdue(card: Card) -> Any:
         await refunded_meanwhile(system, card)
         # The clock of the actor passes the deadline, and the timer of the ask has yet to fire.
         system_of(system).time = lambda: asyncio.get_running_loop().time() + 1000
 
     async with ActorSystem() as system:
-        card = await ada(system, tmp_path)
+        card = await ada(system, store)
         with pytest.raises(AskTimeout):
             await card.ask(Charge(5, overdue), timeout=100)
         assert (inside(system).runs, inside(system).spent) == (1, 0)
@@ -374,10 +420,10 @@ async def test_no_attempt_begins_after_the_deadline(tmp_path: Path) -> None:
 
 @in_one_of_each
 async def test_the_attempts_are_limited(
-    system: ActorSystem, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    system: ActorSystem, store: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(persistence, "ATTEMPTS", 3)
-    card = await ada(system, tmp_path)
+    card = await ada(system, store)
     with pytest.raises(StoreFailed, match="others have changed card/ada 3 times in a row"):
         await card.ask(Charge(5, lambda _: system.ask(virtual(Card, "ada"), Charge(1))))
     assert await stored(system) == [("card/ada", "3"), 3]
@@ -391,19 +437,20 @@ class Disk:
 
     def __init__(self, store: Any) -> None:
         self.fails: set[bool] = set()  # those that write, and those that do not
-        store.transact = partial(self._transact, store.transact)
+        store.load = partial(self._call, store.load, writes=False)
+        store.save = partial(self._call, store.save, writes=True)
 
-    async def _transact(self, transact: Any, function: Any, *, writes: bool = True) -> Any:
+    async def _call(self, method: Any, *arguments: Any, writes: bool) -> Any:
         if writes in self.fails:
             raise StoreFailed("shop.db", "its disk is full")
-        return await transact(function, writes=writes)
+        return await method(*arguments)
 
 
 @in_one_of_each
 async def test_a_failure_of_the_store_is_not_the_actors(
-    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    system: ActorSystem, store: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    disk, card = Disk(with_store(system, tmp_path)), await ada(system, tmp_path)
+    disk, card = Disk(with_store(system, store)), await ada(system, store)
     first, other = inside(system), await system.spawn(Card, "bob")
     disk.fails = {True}
     with pytest.raises(StoreFailed, match="disk is full"):
@@ -419,13 +466,14 @@ async def test_a_failure_of_the_store_is_not_the_actors(
     assert inside(system) is first
 
 
-async def test_a_restart_without_the_store_waits_for_it(tmp_path: Path) -> None:
+@on_both_stores
+async def test_a_restart_without_the_store_waits_for_it(store: str) -> None:
     def break_both(_card: Card) -> None:
         disk.fails = {False}
         raise OSError
 
     async with ActorSystem(strategy=OneForOneStrategy(max_restarts=1)) as system:
-        disk, card = Disk(with_store(system, tmp_path)), await ada(system, tmp_path)
+        disk, card = Disk(with_store(system, store)), await ada(system, store)
         await card.ask(Charge(1))
         with suppress(OSError):
             await card.ask(Charge(5, break_both))
@@ -450,8 +498,8 @@ class Parent(Actor[Any]):
 
 
 @in_one_world
-async def test_a_generated_path_is_refused(system: ActorSystem, tmp_path: Path) -> None:
-    with_store(system, tmp_path)
+async def test_a_generated_path_is_refused(system: ActorSystem, store: str) -> None:
+    with_store(system, store)
     nameless = await system.spawn(Parent)
     for attempt in (system.spawn(Card), nameless.ask(1), system.ask(virtual(Parent, "a"), 1)):
         with pytest.raises(ValueError, match=r"generated path .*spawn\(Card, .*virtual\(Card, "):
@@ -467,10 +515,10 @@ async def test_a_generated_path_is_refused(system: ActorSystem, tmp_path: Path) 
     ("actor", "how"), [(pool(Card, 2), {}), (Card, {"reentrant": True}), (Card, {"concurrency": 2})]
 )
 async def test_concurrent_handlers_are_refused(
-    system: ActorSystem, tmp_path: Path, actor: Any, how: Any
+    system: ActorSystem, store: str, actor: Any, how: Any
 ) -> None:
     with pytest.raises(ValueError, match="leave out pool, reentrant and concurrency"):
-        await ada(system, tmp_path, actor, **how)
+        await ada(system, store, actor, **how)
 
 
 @pytest.mark.parametrize(

@@ -82,6 +82,12 @@ class PostgresNode:
         self.sql(f"CREATE DATABASE {name}")
         return self.url_of(name)
 
+    def new_schema(self) -> str:
+        """Create an empty schema, which is much quicker, and return a URL that uses it."""
+        name = f"test_{uuid4().hex[:12]}"
+        self.sql(f"CREATE SCHEMA {name}")
+        return f"{self.url}?search_path={name}"
+
     def sql(self, statement: str, url: str | None = None) -> list[str]:
         """Run a statement, and return its rows, with | between their values."""
         command = [self._programs / "psql", "-XAtq", "-c", statement, url or self.url]

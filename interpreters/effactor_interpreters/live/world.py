@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres import Postgres
 
 
 _SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
@@ -291,12 +290,6 @@ class LiveWorld:
         from effactor_interpreters.storage import database
 
         return database.Database(path)
-
-    def postgres(self, where: str, url: str) -> Postgres:
-        """Use the server."""
-        from effactor_interpreters.storage import postgres
-
-        return postgres.Postgres(where, url)
 
     def new_mailbox(self, cell: Cell) -> deque[Any]:
         """Make an ordinary queue."""

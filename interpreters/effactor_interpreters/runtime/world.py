@@ -131,10 +131,6 @@ class World(Protocol):
         """Open the store of this path."""
         ...
 
-    def postgres(self, where: str, url: str) -> Store:
-        """Return the store of this URL, which has yet to connect."""
-        ...
-
     def new_mailbox(self, cell: Cell) -> deque[Any]:
         """Make the mailbox of a cell that has none, for an item that goes before all others."""
         ...

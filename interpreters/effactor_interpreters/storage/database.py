@@ -180,9 +180,8 @@ class Database:
 
     async def prune(self, until: float) -> bool:
         """Delete some of the replies up to this time; return whether there were any."""
-        old = "rowid IN (SELECT rowid FROM replies WHERE at <= ? LIMIT 5000)"
-        change = f"DELETE FROM replies WHERE {old}"  # noqa: S608 - no input is in it
-        return await self.transact(lambda db: db.execute(change, [until]).rowcount > 0)
+        sql = "DELETE FROM replies WHERE oid IN (SELECT oid FROM replies WHERE at <= ? LIMIT 5000)"
+        return await self.transact(lambda db: db.execute(sql, [until]).rowcount > 0)
 
     async def _write(self) -> None:
         while self._waiting:

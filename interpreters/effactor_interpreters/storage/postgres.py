@@ -27,8 +27,8 @@ PATIENCE: Final = 10.0
 """Seconds for one statement, with all its repetitions."""
 _CONNECTIONS: Final = 10
 _URL: Final = re.compile(
-    r"postgres(?:ql)?://(?:[^][@/?#]*@)?"  # user and password
-    r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+\b)*(?:/[\w.%-]*)?)"  # hosts, ports and database
+    r"postgres(?:ql)?://(?:[^][@/?#\x80-\U0010ffff]*@)?"  # user and password
+    r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+(?![^,/?]))*(?:/[\w.%-]*)?)"  # hosts and database
     r"(?:\?(?:[\w.]+=[^@#&=]*(?:&|\Z))*)?"  # options
 )
 # Even with IF NOT EXISTS, CREATE needs the right to create, and fails beside another CREATE.
@@ -36,9 +36,10 @@ _SCHEMA: Final = """DO $$ BEGIN IF to_regclass('effactor_replies') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('effactor'));
     CREATE TABLE IF NOT EXISTS effactor_actors (name text PRIMARY KEY, version bigint, state text);
     CREATE TABLE IF NOT EXISTS effactor_replies (name text, id text, at float8, message text,
-        body text, PRIMARY KEY (name, id), UNIQUE (at, name, id)); END IF; END $$"""
+        body text, PRIMARY KEY (name, id));
+    CREATE INDEX IF NOT EXISTS effactor_replies_at ON effactor_replies (at); END IF; END $$"""
 _ADVICE: Final = {  # by SQLSTATE
-    "": "check that the server runs, and the host, port and options in the URL",
+    "": "check the server, and the host, port and options in the URL",
     "28P01": "check the user and the password in the URL",
     "3D000": "create it, or name another in the URL",
     "42501": "grant the user CREATE on the schema, or all rights on the tables effactor_*",
@@ -63,7 +64,7 @@ class Postgres:
         self._asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
         self._url, self._turns = url, asyncio.Semaphore(_CONNECTIONS)
         self._idle: list[Any] = []
-        self._has_answered = self._is_closed = False
+        self._has_answered, self._most_idle = False, _CONNECTIONS
 
     async def start(self) -> None:
         """Connect, make the tables if they are missing, and check that they can be read."""
@@ -98,37 +99,33 @@ class Postgres:
                     try:
                         return await self._attempt(statement)
                     except Exception as error:
-                        code, text = getattr(error, "sqlstate", ""), str(error).partition("\n")[0]
-                    reason = f"{text}; {_ADVICE.get(code, 'see the log of the server')}"
-                    self._disconnect()  # what has ended one connection has usually ended all
+                        code, text = getattr(error, "sqlstate", ""), str(error) or repr(error)
+                    reason = f"{text.splitlines()[0]}; {_ADVICE.get(code, _ADVICE[''])}"
+                    # These classes pass: connection, conflict, resources, shutdown.
                     if not self._has_answered or code[:2] not in {"", "08", "40", "53", "57"}:
                         break
                     await asyncio.sleep(0.1)
-        self._disconnect()
         raise StoreFailed(self.path, reason)
 
     async def _attempt(self, statement: tuple[object, ...]) -> Any:
-        is_new, connect = not self._idle, self._asyncpg.connect
+        is_new, keep, connect = not self._idle, 0, self._asyncpg.connect
         # Without the cache, statements have no names: behind a pooler they would be lost.
         db = await connect(self._url, statement_cache_size=0) if is_new else self._idle.pop()
         try:
             if is_new:
                 await db.execute(_SCHEMA)
             row = await db.fetchrow(*statement)
-        except BaseException:
-            db.terminate()
-            raise
-        self._idle.append(db)
-        self._has_answered = True
-        if self._is_closed:
-            self._disconnect()
-        return row
+            self._has_answered, keep = True, self._most_idle
+            return row
+        finally:  # after a failure none is kept: what has ended one has usually ended all
+            self._idle.append(db)
+            self._disconnect(keep)
 
-    def _disconnect(self) -> None:
-        while self._idle:
+    def _disconnect(self, keep: int) -> None:
+        while len(self._idle) > keep:
             self._idle.pop().terminate()
 
     async def close(self) -> None:
         """Close the connections without waiting for the server. Later statements keep none open."""
-        self._is_closed = True
-        self._disconnect()
+        self._most_idle = 0
+        self._disconnect(0)

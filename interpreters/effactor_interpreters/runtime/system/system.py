@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from typing_extensions import override
 
-from effactor._arguments import count, seconds, waiting_time
+from effactor._arguments import check_type, count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.values import Values
 
-_SERVER: Final = re.compile(r"(?i)://|postgres[\w+]*:|password\s*=")
+_SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
 """What is meant for a server, even if it is misspelled. It may have a password."""
 _HERE: ContextVar[System | None] = ContextVar("effactor_system", default=None)
 """The system of the innermost `async with`."""
@@ -146,22 +146,24 @@ class System(Registry):
 
     def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
         """Open a file once, so that its actors and its runs share their commits."""
-        wanted = f'{where}: {argument} must be the path of a file, such as "shop.db"'
-        if not isinstance(path, str | os.PathLike):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise TypeError(f"{wanted}, got {type(path).__name__}; write str(...)")  # no password
-        name = os.fspath(path)
-        if name in {"", ":memory:"} or _SERVER.search(name):
-            raise ValueError(wanted)
-        name = os.path.normpath(name)
+        if str(path) in {"", ":memory:"} or _SERVER.search(str(path)):
+            raise ValueError(f'{where}: {argument} must be the path of a file, such as "shop.db"')
+        check_type(where, argument, path, str | os.PathLike, "the path of a file")
+        name = os.path.normpath(path)
         if name not in self.databases:
             self.databases[name] = self.world.database(name)
         return cast("Database", self.databases[name])  # the keys of the others are URLs
 
     def store_at(self, where: str, path: str | os.PathLike[str]) -> Store:
         """Open a store of persistent actors: a file, or a database of Postgres."""
-        if isinstance(path, str) and _SERVER.search(path):
-            return self.databases.setdefault(path, self.world.postgres(where, path))
-        return self.database(where, "store", path)
+        from effactor_interpreters.live.world import LiveWorld
+        from effactor_interpreters.storage import postgres
+
+        if not _SERVER.search(url := str(path)):
+            return self.database(where, "store", path)
+        if not isinstance(self.world, LiveWorld):  # a simulation has no servers
+            return self.world.database(postgres.name_of(where, url))
+        return self.databases.setdefault(url, postgres.Postgres(where, url))
 
     @override
     def __repr__(self) -> str:

@@ -91,7 +91,6 @@ from effactor_interpreters.simulation.world.free_calls import Randomness
 from effactor_interpreters.simulation.world.options import BusyMailbox, Options, Rounds, RunQueue
 from effactor_interpreters.simulation.world.store import SimulatedDatabase
 from effactor_interpreters.simulation.world.wait_graph import Clients, cause_in
-from effactor_interpreters.storage.postgres import name_of
 
 if TYPE_CHECKING:
     import asyncio
@@ -237,10 +236,6 @@ class SimulatedWorld:
         if path not in self.databases:
             self.databases[path] = SimulatedDatabase(path, self.used_outside)
         return self.databases[path]
-
-    def postgres(self, where: str, url: str) -> Database:
-        """Return the store of this host and database, which is in memory, too."""
-        return self.database(name_of(where, url))
 
     def clock(self) -> float:
         """Return virtual time, in seconds."""

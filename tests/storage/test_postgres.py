@@ -1,0 +1,286 @@
+"""What only the store in Postgres has: a URL with a password, tables, and a server that fails.
+
+tests/runtime/test_persistent_actors.py and tests/live/test_shared_store.py run on it, too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import traceback
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import postgres_node
+import pytest
+from kafka_servers import new_name, until
+from postgres_node import PASSWORD, PostgresNode
+
+from effactor import Actor, ActorSystem, SendOptions, virtual
+from effactor.errors import StoreFailed
+from effactor.interpreters import Durable, Simulation, simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import postgres
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+NOWHERE = f"postgresql://ada:{PASSWORD}@127.0.0.1:1/shop"
+CLIENTS = """FROM pg_stat_activity WHERE datname = current_database()
+    AND backend_type = 'client backend' AND application_name <> 'psql'"""
+
+
+class Counter(Actor[int], persistent="counter"):
+    count = 0
+
+    def on_receive(self, message: int) -> int:
+        self.count += message
+        return self.count
+
+    def save_state(self) -> int:
+        return self.count
+
+    def load_state(self, state: int) -> None:
+        self.count = state
+
+
+async def add(system: ActorSystem, id_: str | None = None, name: str = "a") -> Any:
+    return await system.ask(virtual(Counter, name), 1, options=SendOptions(id=id_), timeout=100)
+
+
+async def refusal(url: str) -> str:
+    """Return the text of the error that a store gives: one line, and no password near it."""
+    with pytest.raises(StoreFailed) as caught:
+        async with ActorSystem(store=url):
+            pass
+    error = caught.value
+    assert "sesame" not in repr(error) + "".join(traceback.format_exception(error))
+    assert error.__context__ is None
+    [line] = str(error).splitlines()
+    return line
+
+
+# ---------------------------------------------------------------- the URL
+
+
+@pytest.mark.parametrize(
+    "store",
+    [
+        *(f"postgresql://ada:1{mark}sesame@host/shop" for mark in "/?#@[\N{ACCOUNT OF}"),
+        "postgresql://ada:1?a=sesame@host/shop",
+        "postgresql://ada:sesame/shop",
+        "postgresql://ada:1-sesame/shop",
+        "postgresql://host/shop&password=sesame",
+        "postgresql://host/shop?password=open&sesame",
+        "postgresql://host/shop?work_mem=1;password=sesame",
+        "postgresql:/ada:sesame@host/shop",
+        "postgresql+asyncpg://ada:sesame@host/shop",
+        "mysql://ada:sesame@host/shop",
+        "host=db password=sesame",
+        b"postgresql://ada:sesame@host/shop",
+        Path("postgresql://ada:sesame@host/shop"),
+    ],
+)
+def test_a_malformed_url_is_refused_without_being_shown(store: Any) -> None:
+    with pytest.raises(ValueError, match="store must be the path of a file, or a URL") as caught:
+        ActorSystem(store=store)
+    assert "sesame" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("url", "shown"),
+    [
+        ("postgres://ada:a%40b:c@db.example.com/shop", "db.example.com/shop"),
+        ("postgresql://one:1,[::1]:2/a-b?password=x&sslmode=require", "one:1,[::1]:2/a-b"),
+        ("postgresql:///shop?host=/run/postgresql", "/shop"),
+        ("postgresql://db:5432?user=ada", "db:5432"),
+    ],
+)
+def test_a_store_is_named_by_its_hosts_and_its_database(url: str, shown: str) -> None:
+    assert postgres.name_of("test", url) == f"postgresql://{shown}"
+
+
+async def test_the_journal_cannot_be_in_postgres() -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(ValueError, match="Durable: where must be") as caught:
+            Durable(system, NOWHERE, [])
+    assert "sesame" not in str(caught.value)
+
+
+def test_without_asyncpg_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "asyncpg", None)
+    with pytest.raises(ImportError, match=r"needs asyncpg: pip install 'effactor\[postgres\]'$"):
+        ActorSystem(store=NOWHERE)
+
+
+def test_a_simulation_keeps_the_store_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(_sim: Simulation) -> list[int]:
+        counts: list[int] = []
+        for url in NOWHERE, NOWHERE.replace("ada", "bob"), f"{NOWHERE}2":
+            async with ActorSystem(store=url) as system:
+                counts.append(await add(system))
+        return counts
+
+    monkeypatch.setitem(sys.modules, "asyncpg", None)
+    assert simulate(scenario, seed=0).value == [1, 2, 1]
+
+
+# ---------------------------------------------------------------- the first start
+
+
+async def test_each_reason_for_a_refusal_has_one_line(postgres_server: PostgresNode) -> None:
+    server, user = postgres_server, postgres_node.USER
+    in_query = f"postgresql://127.0.0.1:{server.port}/postgres?user={user}&password=no-sesame"
+    for url, words in {
+        NOWHERE: "check the server, and the host",
+        server.url_of("postgres", password=f"{PASSWORD}s"): "check the user and the password",
+        in_query: "check the user and the password",
+        server.url_of("missing"): 'database "missing" does not exist; create it',
+    }.items():
+        line = await refusal(url)
+        assert line.startswith("the store postgresql://127.0.0.1:")
+        assert words in line
+
+
+async def test_tables_that_exist_need_no_right_to_create(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    server, user = postgres_server, new_name().replace("-", "_")
+    server.sql(f"CREATE USER {user} PASSWORD '{PASSWORD}'")
+    server.sql("REVOKE CREATE ON SCHEMA public FROM public", postgres_url)
+    limited = postgres_url.replace(postgres_node.USER, user)
+    assert "denied for schema public; grant the user CREATE" in await refusal(limited)
+    async with ActorSystem(store=postgres_url):
+        assert "permission denied for table effactor_" in await refusal(limited)
+    server.sql(f"GRANT ALL ON effactor_actors, effactor_replies TO {user}", postgres_url)
+    async with ActorSystem(store=limited) as system:
+        assert await add(system) == 1
+
+
+async def test_many_workers_make_the_tables_at_once(postgres_url: str) -> None:
+    async def worker() -> Any:
+        async with ActorSystem(store=postgres_url) as system:
+            return await add(system)
+
+    assert sorted(await asyncio.gather(*(worker() for _ in range(12)))) == list(range(1, 13))
+
+
+async def test_connections_are_few_and_end_with_the_system(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    def connections() -> int:
+        return len(postgres_server.sql(f"SELECT pid {CLIENTS}", postgres_url))
+
+    async with ActorSystem(store=postgres_url) as system:
+        await asyncio.gather(*(add(system, name=str(number)) for number in range(50)))
+        assert connections() == 10
+    store = system_of(system).store
+    assert store is not None
+    await store.prune(0)
+    await until(lambda: connections() == 0)
+
+
+@pytest.mark.slow
+async def test_durable_connects_when_it_is_entered(tmp_path: Path) -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(StoreFailed, match="check the server, and the host"):
+            async with Durable(system, tmp_path / "runs.db", [], store=NOWHERE):
+                pass
+
+
+# ---------------------------------------------------------------- a server that fails
+
+
+async def test_a_terminated_connection_is_made_again(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    async with ActorSystem(store=postgres_url) as system:
+        for count in 1, 2, 3:
+            assert postgres_server.sql(f"SELECT pg_terminate_backend(pid) {CLIENTS}", postgres_url)
+            assert await add(system) == count
+
+
+async def test_a_message_waits_for_a_restart_of_the_server(
+    postgres_server: PostgresNode, postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with ActorSystem(store=postgres_url) as system:
+        await add(system)
+        postgres_server.stop()
+        try:
+            monkeypatch.setattr(postgres, "PATIENCE", 0.3)
+            with pytest.raises(StoreFailed, match="check the server"):
+                await add(system)
+            monkeypatch.setattr(postgres, "PATIENCE", 100)
+            adding = asyncio.create_task(add(system))
+        finally:
+            await asyncio.to_thread(postgres_server.start)
+        assert await adding == 2
+
+
+async def test_a_frozen_server_ends_in_errors_also_at_the_start_and_the_shutdown(
+    postgres_server: PostgresNode,
+    postgres_url: str,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with ActorSystem(store=postgres_url) as system, ActorSystem(store=postgres_url) as idle:
+        await add(system)
+        postgres_server.pause()
+        try:
+            monkeypatch.setattr(postgres, "PATIENCE", 0.2)
+            with pytest.raises(StoreFailed, match=r"no answer in 0\.2 seconds"):
+                await add(system)
+            assert "no answer" in await refusal(postgres_url)
+            for _ in range(1000):
+                await system.tell(virtual(Counter, "a"), 1)
+            await system.shutdown(timeout=0.5)
+            await idle.shutdown()
+        finally:
+            postgres_server.resume()
+    assert "no answer" in caplog.text
+    assert "sesame" not in caplog.text
+
+
+class Proxy:
+    """Passes the bytes of connections on, and can lose the answer to a commit."""
+
+    def __init__(self, port: int) -> None:
+        self.seen, self.commits_to_lose = b"", 0
+        self._port = port
+        self._tasks: list[Any] = []
+
+    @asynccontextmanager
+    async def before(self, url: str) -> AsyncGenerator[str]:
+        async with await asyncio.start_server(self._serve, "127.0.0.1") as server:
+            yield url.replace(f":{self._port}/", f":{server.sockets[0].getsockname()[1]}/")
+            await asyncio.gather(*self._tasks)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._tasks.append(asyncio.current_task())
+        answers, server = await asyncio.open_connection("127.0.0.1", self._port)
+        await asyncio.gather(self._copy(reader, server), self._copy(answers, writer))
+
+    async def _copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(ConnectionError):
+            while data := await reader.read(1 << 16):
+                self.seen += data
+                is_commit = b"WITH won" in self.seen.rpartition(b"SELECT version")[2]
+                if self.commits_to_lose and is_commit and data.endswith(b"Z\0\0\0\5I"):  # is ready
+                    self.commits_to_lose -= 1
+                    break
+                writer.write(data)
+        writer.close()
+
+
+async def test_a_commit_whose_answer_is_lost_counts_once(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    proxy = Proxy(postgres_server.port)
+    async with proxy.before(postgres_url) as url, ActorSystem(store=url) as system:
+        for count in 1, 2:  # the first makes the row, the second changes it
+            proxy.commits_to_lose = 1
+            assert await add(system) == count
+            assert not proxy.commits_to_lose
+        assert await add(system) == 3
+    assert b"__asyncpg_" not in proxy.seen  # a pooler would lose a statement with a name
