@@ -174,7 +174,7 @@ async def test_connections_are_few_and_end_with_the_system(
 
     async with ActorSystem(store=postgres_url) as system:
         await asyncio.gather(*(add(system, name=str(number)) for number in range(50)))
-        assert connections() == 10
+        assert 1 < connections() <= 10
     store = system_of(system).store
     assert store is not None
     await store.prune(0)

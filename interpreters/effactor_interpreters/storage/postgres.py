@@ -39,10 +39,10 @@ _SCHEMA: Final = """DO $$ BEGIN IF to_regclass('effactor_replies') IS NULL THEN
         body text, PRIMARY KEY (name, id));
     CREATE INDEX IF NOT EXISTS effactor_replies_at ON effactor_replies (at); END IF; END $$"""
 _ADVICE: Final = {  # by SQLSTATE
-    "": "check the server, and the host, port and options in the URL",
-    "28P01": "check the user and the password in the URL",
-    "3D000": "create it, or name another in the URL",
-    "42501": "grant the user CREATE on the schema, or all rights on the tables effactor_*",
+    "": "; check the server, and the host, port and options in the URL",
+    "28P01": "; check the user and the password in the URL",
+    "3D000": "; create it, or name another in the URL",
+    "42501": "; grant the user CREATE on the schema, or all rights on the tables effactor_*",
 }
 
 
@@ -100,7 +100,7 @@ class Postgres:
                         return await self._attempt(statement)
                     except Exception as error:
                         code, text = getattr(error, "sqlstate", ""), str(error) or repr(error)
-                    reason = f"{text.splitlines()[0]}; {_ADVICE.get(code, _ADVICE[''])}"
+                    reason = text.splitlines()[0] + _ADVICE.get(code, "")
                     # These classes pass: connection, conflict, resources, shutdown.
                     if not self._has_answered or code[:2] not in {"", "08", "40", "53", "57"}:
                         break
