@@ -158,12 +158,20 @@ async def test_tables_that_exist_need_no_right_to_create(
         assert await add(system) == 1
 
 
-async def test_many_workers_make_the_tables_at_once(postgres_url: str) -> None:
+async def test_several_workers_make_the_tables_at_once(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    slowly = """CREATE FUNCTION slow() RETURNS event_trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_sleep(0.2); END';
+        CREATE EVENT TRIGGER slow ON ddl_command_end WHEN tag IN ('CREATE INDEX')
+        EXECUTE FUNCTION slow()"""
+    postgres_server.sql(slowly, postgres_url)
+
     async def worker() -> Any:
         async with ActorSystem(store=postgres_url) as system:
             return await add(system)
 
-    assert sorted(await asyncio.gather(*(worker() for _ in range(12)))) == list(range(1, 13))
+    assert sorted(await asyncio.gather(*(worker() for _ in range(4)))) == [1, 2, 3, 4]
 
 
 async def test_connections_are_few_and_end_with_the_system(

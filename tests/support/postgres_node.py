@@ -90,7 +90,7 @@ class PostgresNode:
 
     def sql(self, statement: str, url: str | None = None) -> list[str]:
         """Run a statement, and return its rows, with | between their values."""
-        command = [self._programs / "psql", "-XAtq", "-c", statement, url or self.url]
+        command = [str(self._programs / "psql"), "-XAtq", "-c", statement, url or self.url]
         return subprocess.check_output(command, text=True).splitlines()
 
     def start(self) -> None:

@@ -74,7 +74,7 @@ class Postgres:
         """Return the version, the state, and the message and reply that this id had before."""
         query = """SELECT version, state, message, body FROM effactor_actors a
             LEFT JOIN effactor_replies r ON r.name = a.name AND id = $2 WHERE a.name = $1"""
-        return tuple(await self._row(query, name, id_) or (0, None, None, None))
+        return await self._row(query, name, id_) or (0, None, None, None)
 
     async def save(self, name: str, version: int, state: str, reply: tuple[Any, ...]) -> bool:
         """Store a state and a reply, unless *version* is not the latest any more."""
