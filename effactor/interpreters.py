@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.fibers.stepping import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
+    from effactor_interpreters.hosts.processes import ProcessHosts
     from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
@@ -45,6 +46,7 @@ __all__ = [
     "Faults",
     "KafkaBroker",
     "MemoryBroker",
+    "ProcessHosts",
     "RedisBroker",
     "RedisMailbox",
     "RedisModel",
@@ -79,6 +81,7 @@ _HOMES = {
     "Faults": "effactor.faults._budget",
     "KafkaBroker": "effactor_interpreters.brokers.kafka.broker",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
+    "ProcessHosts": "effactor_interpreters.hosts.processes",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
     "RedisMailbox": "effactor_interpreters.remote.mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",

@@ -119,6 +119,7 @@ class Behavior:
             `NoGuardHolds`.
         annotation: The messages that the class declares, as in `Actor[...]`.
         declared: Their classes.
+        incomplete: The error of a spawn, if the class has no methods and lacks a handler.
         catch_all: The class's own `on_receive`, or None.
         catch_all_is_coroutine: Whether that is `async def`.
         names: Names of the message types with a handler, for errors.
@@ -138,6 +139,7 @@ class Behavior:
         """Sort the handlers of *cls* by how they run."""
         self.annotation: Any = annotation
         self.declared: tuple[type[Any], ...] = ()
+        self.incomplete: str = ""
         is_persistent = getattr(cls, "__effactor_persistent__", None) is not None
         self.has_started: bool = is_persistent or _overridden(cls, "on_started") is not None
         self.has_stopped: bool = _overridden(cls, "on_stopped") is not None

@@ -177,10 +177,15 @@ def _check_declared(
     for message in messages:
         # A declared base class is covered by handlers of its subclasses.
         if not any(_related(message, message_type) for message_type in rules):
-            raise TypeError(
+            behavior.is_simple = False
+            behavior.incomplete = (
                 f"{cls.__qualname__} declares {message.__name__} but has no handler for it; "
                 f"add one, or an on_receive"
             )
+            # Cloudpickle makes a class without methods first, and adds them later.
+            if any(map(callable, vars(cls).values())):
+                raise TypeError(behavior.incomplete)
+            return
 
 
 def _related(one: type[Any], other: type[Any]) -> bool:

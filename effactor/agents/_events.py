@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextvars import ContextVar
 from dataclasses import dataclass
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
 
@@ -221,9 +222,12 @@ class Span:
             self._now(),
             next(nearest.numbers),
         )
-        event = StreamEvent(_make(TaskEvent, fields))
+        return self.pass_on(StreamEvent(_make(TaskEvent, fields)))
+
+    def pass_on(self, event: StreamEvent) -> bool:
+        """Give all followers an event, and return what `tell` does."""
         has_room = True
-        follower: _Follower | None = nearest
+        follower: _Follower | None = self.follower
         while follower is not None:
             outlet = follower.outlet
             outlet.push(event)
@@ -258,12 +262,47 @@ class Span:
             found.extend(span.below)
         return found
 
+    def relay(self) -> Relay:
+        """Return what takes the events of its subtasks in another process."""
+        return Relay(self)
+
     async def room(self) -> None:
         """Wait until every follower has room, or has left."""
         follower: _Follower | None = self.follower
         while follower is not None:
             await follower.outlet.room()
             follower = follower.outer
+
+
+@final
+class Relay:
+    """Takes the events of subtasks in another process, for the followers of a task.
+
+    Attributes:
+        parent: Makes the task's span in that process, from the outlet that leads here.
+    """
+
+    def __init__(self, span: Span) -> None:
+        self._span = span
+        self.parent: Any = partial(_far_span, span.task_id, span.agent_path, span.follower.run_id)
+        self.room: Callable[[], Coroutine[Any, Any, None]] = span.room
+
+    @property
+    def credits(self) -> int:
+        """How many events the nearest follower has room for."""
+        return self._span.follower.outlet.credits
+
+    def push(self, item: StreamEvent) -> None:
+        """Number an event, and give it to the followers."""
+        number = next(self._span.follower.numbers)
+        self._span.pass_on(StreamEvent(item.event._replace(sequence=number)))
+
+
+def _far_span(task_id: str, agent_path: str, run_id: str, outlet: Outlet) -> Span:
+    span = object.__new__(Span)  # it tells nothing itself, and has no envelope
+    span.task_id, span.agent_path, span.below = task_id, agent_path, {}
+    span.follower = _Follower(outlet, None, run_id)
+    return span
 
 
 CURRENT: Final[ContextVar[Span | None]] = ContextVar("effactor_task", default=None)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import signal
 import sys
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
     from contextlib import AbstractContextManager
 
+    from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -280,6 +282,14 @@ class LiveWorld:
             cell.enqueue()
         elif (router := cell.leads) is not None:
             router.mail_meanwhile()
+
+    def cores(self) -> int:
+        """Count the cores that this process may use."""
+        return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+
+    async def start_host(self, hosts: Hosts) -> Pipe:
+        """Let the engine start it."""
+        return await hosts.start()
 
     def identity(self) -> str:
         """Draw a random UUID."""

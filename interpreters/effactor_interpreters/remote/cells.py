@@ -35,7 +35,6 @@ class _Elsewhere(Actor[Any]):
     """The actor of a cell whose real one is elsewhere. No message reaches it."""
 
 
-@final
 @known_as("ActorRef")
 class RemoteCell(Cell):
     """An actor in another process: it can be asked and told, and nothing else."""

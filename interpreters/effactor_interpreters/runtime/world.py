@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
+    from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -121,6 +122,14 @@ class World(Protocol):
 
     def wake(self, cell: ConfiguredCell) -> None:
         """Learn that a cell whose messages wait in a queue of its own has some."""
+        ...
+
+    def cores(self) -> int:
+        """Return the number of hosts of a dispatcher that does not name one."""
+        ...
+
+    async def start_host(self, hosts: Hosts) -> Pipe:
+        """Start one of these hosts."""
         ...
 
     def identity(self) -> str:

@@ -112,6 +112,7 @@ class Configuration:
     policy: Policy | None = None  # when it stops by itself
     dispatcher: Dispatcher | None = None  # where `def` handlers run, if in threads
     router: Router | None = None  # lets several cells handle its messages at once
+    knows_object: bool = False  # whether a host has told its stop policy and subscriptions
     begun: int = 0  # how many of its middlewares have started, and not stopped
     host: Host | None = None  # of a virtual actor: starts it, and takes the messages that it leaves
 
@@ -427,14 +428,19 @@ def configured(
                 "message at a time; leave out reentrant and concurrency"
             )
         configuration.router = PoolRouter(cell, factory)  # pyright: ignore[reportUnknownArgumentType]
-    elif limit != 1:
-        configuration.router = Router(cell, None if limit == math.inf else int(limit))
-    if configuration.router is not None and configuration.inbox is None:
-        configuration.inbox = FifoInbox(None, "block")
-    cell.configure(configuration)
+    cell.configure(overlapping(cell, configuration, limit))
     if type(configuration.router) is PoolRouter:
         configuration.is_bare = False  # until the first worker says what the messages need
     return cell
+
+
+def overlapping(cell: ConfiguredCell, configuration: Configuration, limit: float) -> Configuration:
+    """Add to a configuration what *limit* handlers at once need."""
+    if limit != 1:
+        configuration.router = Router(cell, None if limit == math.inf else int(limit))
+    if configuration.router is not None and configuration.inbox is None:
+        configuration.inbox = FifoInbox(None, "block")
+    return configuration
 
 
 def configure_later(cell: Cell) -> None:

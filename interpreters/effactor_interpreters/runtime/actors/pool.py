@@ -77,6 +77,8 @@ class PoolRouter(Router):
                 wait = Wait(worker, START_OF)
                 system.world.deliver(worker, Question((START, wait)))
                 yield from wait_for(wait)
+            if number == 1:
+                self._workers = type(worker.actor).__effactor_behavior__  # a host may have told it
             self.routees[worker] = None
             self._idle[worker] = None
             when_stopped(worker, Callback(partial(self._left, worker)))

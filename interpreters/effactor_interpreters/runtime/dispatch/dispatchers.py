@@ -1,4 +1,4 @@
-"""Dispatchers: pools of threads for `def` handlers that would block the event loop.
+"""Dispatchers: pools of threads for `def` handlers that would block the event loop, and hosts.
 
 An actor still handles one message at a time: its cell waits until the thread has ended. It
 waits also when the handler is cancelled, because a thread cannot be. In a simulated world
@@ -7,27 +7,34 @@ such a handler is one step on the loop's own thread.
 
 from __future__ import annotations
 
-from asyncio import CancelledError
+from asyncio import CancelledError, wait
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
+from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._pool import Pool, PoolFront
+from effactor.actors._spawn_options import DEFAULT, Props
+from effactor_interpreters.hosts.seam import Hosts
 from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable, Generator, Iterator
 
+    from effactor_interpreters.hosts.home import Placement
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.system.system import System
 
 THREAD: Final = "thread"
-"""Name of the dispatcher that every system has."""
+PROCESS: Final = "process"
+"""Names of the dispatchers that every system has."""
 
 handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
     "handled_in_thread", default=None
@@ -127,17 +134,21 @@ def _wake(loop: Any, waiting: Any, _running: Future[Any]) -> None:
 class Dispatchers:
     """The dispatchers of a system, by name."""
 
-    def __init__(self, pools: Mapping[str, int | Executor] | None = None) -> None:
+    def __init__(self, pools: Mapping[str, int | Executor | Hosts] | None = None) -> None:
         """Check the pools, if there are any beside the one that is always there.
 
         Raises:
             TypeError: If they are no mapping from names, or one is neither a number of threads
-                nor an executor.
+                nor an executor nor hosts.
         """
         self._found: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
+        self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
+        self.placements: dict[str, Placement] = {}  # of the hosts that are in use
+        self.numbers: Iterator[int] = count(1)  # of the hosts that start
+        self._is_on_host = False
         if pools is None:
             return
-        must = "ActorSystem: dispatchers must map names to numbers of threads or to executors"
+        must = "ActorSystem: dispatchers must map names to numbers of threads, executors or hosts"
         if not isinstance(pools, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(f'{must}, such as {{"io": 4}}, got {quoted(pools)}')
         for name, pool in pools.items():
@@ -145,6 +156,10 @@ class Dispatchers:
                 raise TypeError(
                     f"ActorSystem: the keys of dispatchers must be names, got {quoted(name)}"
                 )
+            if isinstance(pool, Hosts):
+                self.hosts[name] = pool
+                continue
+            self.hosts.pop(name, None)
             if isinstance(pool, bool) or not isinstance(pool, int | Executor):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(f"{must}, got {quoted(pool)} for {quoted(name)}")
             if isinstance(pool, int) and pool < 1:
@@ -154,18 +169,45 @@ class Dispatchers:
                 )
             self._found[name] = Dispatcher(name, pool)
 
-    def find(self, name: str, cell: Cell) -> Dispatcher:
-        """Find a dispatcher for an actor."""
-        found = self._found.get(name)
+    def run_here(self, hosts: list[str]) -> None:
+        """Learn that this is a host: actors for *hosts* run on its loop, the others in threads."""
+        self.hosts, self._is_on_host = dict.fromkeys(hosts), True
+
+    def placed(self, system: System, factory: Any, how: Props, check: Any) -> Any:
+        """Return the factory of a stand-in, if the actor belongs on a host; else None."""
+        kind = factory.func if isinstance(factory, partial) else factory
+        name = how.over(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
+        is_here = self._is_on_host or type(kind) is Pool or hasattr(kind, "__effactor_placed__")
+        if name not in self.hosts or is_here:
+            return None
+        if name not in self.placements:
+            from effactor_interpreters.hosts import home, processes
+
+            hosts = self.hosts[name] or processes.ProcessHosts()
+            self.placements[name] = home.Placement(system, hosts)
+        placement = self.placements[name]
+        return partial(placement.stand_in(kind), placement, factory, check)
+
+    def find(self, name: str, cell: Cell) -> Dispatcher | None:
+        """Find the threads for an actor; None if it belongs on a host."""
+        kind = type(cell.actor).__name__
+        if name in self.hosts:
+            is_placed = type(cell.actor) is PoolFront or hasattr(cell.actor, "__effactor_placed__")
+            if is_placed or self._is_on_host:
+                return None
+            raise TypeError(
+                f"spawn: {kind} has dispatcher={quoted(name)}, but a function has created it at "
+                f"home; write spawn(partial({kind}, ...)), or give the dispatcher to spawn"
+            )
+        found = self._found.get(THREAD if self._is_on_host else name)
         if found is None:
-            known = ", ".join(repr(each) for each in self._found)
+            known = ", ".join(repr(each) for each in (*self._found, *self.hosts))
             raise ValueError(
                 f"spawn: dispatcher must be one of {known}, got {quoted(name)}; name others in "
                 f"ActorSystem(dispatchers={{{quoted(name)}: 4}})"
             )
         behavior = cell.behavior
         catches = behavior.catch_all is not None and not behavior.catch_all_is_coroutine
-        kind = type(cell.actor).__name__
         if not (behavior.plain or catches or getattr(cell.actor, "__effactor_may_block__", False)):
             raise TypeError(
                 f"spawn: dispatcher={quoted(name)} runs `def` handlers in threads, but {kind} has "
@@ -175,6 +217,11 @@ class Dispatchers:
         return found
 
     def end(self) -> None:
-        """Let all threads end."""
-        for dispatcher in self._found.values():
-            dispatcher.end()
+        """Let all threads end, and kill all hosts."""
+        for each in (*self._found.values(), *self.placements.values()):
+            each.end()
+
+    async def finish(self) -> None:
+        """Wait until the links to the hosts have ended."""
+        if tasks := [link.task for each in self.placements.values() for link in each.links]:
+            await wait(tasks)

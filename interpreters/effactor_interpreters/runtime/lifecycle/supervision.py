@@ -233,7 +233,7 @@ def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
     is_task = is_agent and isinstance(message, TaskMessage)
     if is_task and (own or cell.system.strategy) == instance.DEFAULT_STRATEGY:
         return _TASKS
-    return own or cell.system.strategy_for(cell)
+    return own or cell.system.strategy_for(cell, message)
 
 
 def names_error(cell: Cell, message: Any, error: BaseException) -> bool:

@@ -309,17 +309,22 @@ def stopped(cell: Cell) -> None:
     cell.state = STOPPED
     cell.system.timers.end(cell)  # those that on_stopped set
     cell.system.forget(cell)
-    cold_state = cell.cold_state_made
-    if cold_state is not None:
-        joiners, cold_state.joiners = cold_state.joiners, []
-        for joiner in joiners:
-            settle(joiner)
-        notify_watchers(cell)
+    if cell.cold_state_made is not None:
+        tell_of_end(cell)
     system = cell.system
     if system.observed:
         system.events.emit(Stopped(cell.ref.path, cell.clock(), cell.ended))
     if system.closing and not system.cells:
         system.ending.advance()
+
+
+def tell_of_end(cell: Cell) -> None:
+    """Notify those who wait for the end of an actor, or watch it."""
+    cold_state = cell.cold_state
+    joiners, cold_state.joiners = cold_state.joiners, []
+    for joiner in joiners:
+        settle(joiner)
+    notify_watchers(cell)
 
 
 def when_stopped(cell: Cell, reply: Reply) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor.actors._ref import binding_of
 from effactor.programs._sending import Stash, UnstashAll
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue, inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
@@ -54,6 +55,11 @@ def _stash(_operation: Any, fiber: Fiber) -> None:
         raise RuntimeError(
             f"stash: the mailbox of {owner.full_path} is at a server, which delivers the next "
             "message only after this one; keep the message in the actor's state instead"
+        )
+    if getattr(binding_of(actor.front.ref), "is_elsewhere", False):
+        raise RuntimeError(
+            f"stash: {owner.full_path} runs on a host, and its mailbox is at home; keep the "
+            "message in the actor's state instead"
         )
     owner.handling = STASHED
 

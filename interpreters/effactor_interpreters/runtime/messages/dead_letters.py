@@ -34,7 +34,7 @@ SLOW: Final = "a subscriber of a topic is too slow"
 UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
-UNSTORED: Final = "the persistent actor could not take them"
+UNSTORED: Final = "they could not be stored, or sent to a host"
 LATE: Final = "they arrived too late"
 """Why messages are lost that no rule of the user's drops: these are worth a warning."""
 

@@ -54,7 +54,7 @@ async def produce(stream: Stream, generator: Any) -> Any:
                 raise CancelledError
             stream.push(item)
             if stream.credits <= 0:
-                await room(stream)
+                await stream.room()
         return END
     finally:
         # Now, and not when the garbage is collected: its `finally` belongs to this message.

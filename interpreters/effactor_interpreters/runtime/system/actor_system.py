@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from effactor.streams._stream import Stream
     from effactor.topics._broker import Broker, MessageIterator
     from effactor.topics._topic import Key, Subscription
+    from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World
@@ -67,8 +68,9 @@ class ActorSystem:
             has none.
         ask_timeout: Default timeout of asks, in seconds. None or `math.inf` means no timeout. With
             `timeout=math.inf`, a single ask has no timeout.
-        dispatchers: Thread pools for `spawn(dispatcher=...)`, by name: the number of threads, or an
-            executor, which the system does not shut down. The dispatcher `"thread"` always exists.
+        dispatchers: The dispatchers for `spawn(dispatcher=...)`, by name: a number of threads, an
+            executor, which the system does not shut down, or hosts such as `ProcessHosts(4)`.
+            The dispatchers `"thread"` and `"process"` always exist.
         slow: Seconds that a handler may block the event loop. A longer time is logged as a WARNING.
             This makes handlers a little slower. None means no warnings, except in asyncio's debug
             mode, which uses `slow_callback_duration` of the event loop.
@@ -96,7 +98,7 @@ class ActorSystem:
         *,
         strategy: SupervisorStrategy = DEFAULT_STRATEGY,
         ask_timeout: float | None = None,
-        dispatchers: Mapping[str, int | Executor] | None = None,
+        dispatchers: Mapping[str, int | Executor | Hosts] | None = None,
         slow: float | None = None,
         dead_letters: int = 1000,
         dead_letter_bytes: int = 1_000_000,
@@ -485,6 +487,7 @@ class ActorSystem:
         """
         system = self._system
         await system.ending.run(mode, timeout, together=together)
+        await system.dispatchers.finish()
         if system.subscriptions is not None:
             await system.subscriptions.finish()
         for database in list(system.databases.values()):

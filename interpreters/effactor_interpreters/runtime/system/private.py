@@ -86,8 +86,8 @@ class PrivateSystem(System):
         return super().number(name) if self._root is not None else f"{name}#p{self._number}"
 
     @override
-    def strategy_for(self, cell: Cell) -> SupervisorStrategy:
-        return self._once if cell is self._root else super().strategy_for(cell)
+    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
+        return self._once if cell is self._root else super().strategy_for(cell, message)
 
     def _stop(self, error: BaseException) -> Directive:
         if self._root is not None:
@@ -97,6 +97,8 @@ class PrivateSystem(System):
     @override
     def forget(self, cell: Cell) -> None:
         super().forget(cell)
+        if not self.cells:
+            self.dispatchers.end()
         if cell is not self._root:
             return
         # What its handlers started outside of it ends with it.

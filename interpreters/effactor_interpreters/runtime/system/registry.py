@@ -10,7 +10,7 @@ from asyncio import CancelledError
 from collections import Counter, deque
 from collections.abc import Iterable
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import count
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -223,18 +223,13 @@ class Registry(Scheduler):
         prefix = "" if parent is None else parent.ref.path
         if name is not None and f"{prefix}/{name}" in self.cells:
             raise NameTaken(f"/{self.name}{prefix}/{name}")
-        actor: Actor[Any] = factory()
-        if not isinstance(actor, Actor):  # pyright: ignore[reportUnnecessaryIsInstance]
-            if inspect.iscoroutine(actor):
-                actor.close()
-            raise TypeError(f"spawn: {quoted(factory)} must return an Actor, got {quoted(actor)}")
+        system: Any = self  # every registry is a system's
+        if member_of is not None or how is not DEFAULT or _has_options(factory):
+            where = how if member_of is None else member_of.front.configuration_made.props
+            if (placed := system.dispatchers.placed(system, factory, where, check)) is not None:
+                factory, check = placed, None
+        actor = self.make(factory)
         kind = type(actor)
-        # What the class has just made by `object.__new__` is new.
-        if (kind is not factory or kind.__new__ is not _NEW) and hasattr(actor, "_cell"):
-            raise TypeError(
-                f"spawn: {quoted(factory)} returned an actor that is already spawned; create a new "
-                "actor"
-            )
         if check is not None:
             check(actor)
         how = how.over(_declared(kind, factory))
@@ -242,7 +237,6 @@ class Registry(Scheduler):
             name = _kind_name(kind, factory)
             name = self.number(name) if parent is None else _child_name(parent, name)
         path = f"{prefix}/{name}"
-        system: Any = self  # every registry is a system's
         if kind.__effactor_persistent__:
             is_alone = member_of is None and how.concurrency in {None, 1}
             persistence.check(system, kind.__name__, parent, path, alone=is_alone)
@@ -275,6 +269,24 @@ class Registry(Scheduler):
             cell.ready_for_mail()
         return cell
 
+    def make(self, factory: Any) -> Actor[Any]:
+        """Call a factory, and check that it has made a new actor."""
+        actor: Actor[Any] = factory()
+        if not isinstance(actor, Actor):  # pyright: ignore[reportUnnecessaryIsInstance]
+            if inspect.iscoroutine(actor):
+                actor.close()
+            raise TypeError(f"spawn: {quoted(factory)} must return an Actor, got {quoted(actor)}")
+        kind = type(actor)
+        # What the class has just made by `object.__new__` is new.
+        if (kind is not factory or kind.__new__ is not _NEW) and hasattr(actor, "_cell"):
+            raise TypeError(
+                f"spawn: {quoted(factory)} returned an actor that is already spawned; create a new "
+                "actor"
+            )
+        if kind.__effactor_behavior__.incomplete:
+            raise TypeError(kind.__effactor_behavior__.incomplete)
+        return actor
+
     def subscribe(self, cell: Cell, chooses: Cell) -> None:
         """Subscribe a new actor to the topics that its class names, or a pool to its workers'."""
         chosen: Any = chooses.actor.subscriptions()
@@ -283,7 +295,10 @@ class Registry(Scheduler):
             raise TypeError(
                 f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
             )
-        every: list[Any] = [*chooses.behavior.topics, *chosen]
+        self.subscribe_to(cell, [*chooses.behavior.topics, *chosen])
+
+    def subscribe_to(self, cell: Cell, every: list[Any]) -> None:
+        """Subscribe an actor to topics and subscriptions."""
         for wanted in every:
             self.topics.subscribe(subscription_of("subscriptions", wanted), cell)
 
@@ -329,7 +344,7 @@ class Registry(Scheduler):
         """Whether the system was shut down and nothing is left of it."""
         return self.closing and not self.cells
 
-    def strategy_for(self, cell: Cell) -> SupervisorStrategy:
+    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
         """Return how a cell is supervised whose parent has no strategy, or which has none."""
         return self.strategy
 
@@ -350,6 +365,9 @@ class Registry(Scheduler):
     def stop_cell(self, cell: Cell, mode: StopManner) -> None:
         """Ask a cell to stop, on behalf of the current actor or task."""
         if cell.state == STOPPED or stop_idle(cell):
+            return
+        if cell.is_elsewhere:
+            cell.accept(StopRequest(mode, ""))
             return
         if mode == "graceful":
             stop_is_coming(cell)
@@ -500,6 +518,12 @@ class Registry(Scheduler):
             if number > 1:
                 self.log.warning("%s: %d unhandled messages in total (%s)", target, number, why)
         self._lost.clear()
+
+
+def _has_options(factory: Any) -> bool:
+    """Tell whether a class, also in a `partial`, has options."""
+    kind = factory.func if type(factory) is partial else factory  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+    return getattr(kind, "__effactor_props__", DEFAULT) is not DEFAULT  # pyright: ignore[reportUnknownArgumentType]
 
 
 def _kind_name(kind: type[Any], factory: Any) -> str:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.activation import Activations
@@ -76,7 +77,7 @@ class System(Registry):
         world: World | None,
         strategy: SupervisorStrategy = DEFAULT_STRATEGY,
         ask_timeout: float | None = None,
-        dispatchers: Mapping[str, int | Executor] | None = None,
+        dispatchers: Mapping[str, int | Executor | Hosts] | None = None,
         slow: float | None = None,
         dead_letters: int = 1000,
         dead_letter_bytes: int = 1_000_000,

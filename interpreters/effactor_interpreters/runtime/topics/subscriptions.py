@@ -225,7 +225,7 @@ class Subscriptions:
                 f"topic {topic.name!r} is declared with {named(known.type)} elsewhere in this "
                 f"system, and with {named(topic.type)} here; use the same type"
             )
-        if isinstance(subscriber, Cell):
+        if isinstance(subscriber, Cell) and not subscriber.is_elsewhere:
             router = subscriber.leads
             behavior = subscriber.behavior if router is None else router.behavior
             for kind in topic.classes:

@@ -37,7 +37,12 @@ def is_message(event: Event) -> TypeIs[Delivery | Return]:
     Notices of start, stop and watch are not, nor the error `AskLost`, nor what a user's own inbox
     will hand out: that is not known before. What waits in an inbox of effactor's is: it was put
     there at once, because its sender has to learn whether there is room.
+    Nor is the last step of a message on its host: faults act on it at home.
     """
+    item: Any = event.item if type(event) is Taking else event
+    reply = getattr(item, "reply", None)
+    if getattr(getattr(reply, "asked", reply), "is_on_host", False):
+        return False
     if type(event) is Delivery:
         return not event.urgent and not isinstance(event.subject, SystemMessage)
     if type(event) is Taking:

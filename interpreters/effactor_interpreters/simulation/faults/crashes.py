@@ -81,7 +81,10 @@ class Crashes:
             for each in [cell, *_below(cell)]:
                 world.footprints.write(process(each.front.ref.path))
         in_hand = list(_in_hand(cell))
+        links = [getattr(each.actor, "__effactor_link__", None) for each in (cell, *_below(cell))]
         self.parked += crash(cell)
+        for link in filter(None, links):
+            link.kill()
         for held in in_hand:
             if held.reply is not None and not held.reply.done():
                 why = stopped_error(held.cell, held.message)

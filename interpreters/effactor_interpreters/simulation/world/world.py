@@ -37,6 +37,7 @@ from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import quoted
+from effactor.actors._ref import binding_of
 from effactor.errors import Deadlock, EscapedEffect, Livelock, MailboxFull, Violation
 from effactor.traces._record import Kind, TraceRecord, brief
 from effactor_interpreters.fibers.signals import FATAL, reported
@@ -100,6 +101,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
@@ -221,6 +223,16 @@ class SimulatedWorld:
     def random(self) -> Random:
         """Randomness of programs, from the seed."""
         return self.chance.of_programs
+
+    def cores(self) -> int:
+        """Return the same number on each machine."""
+        return 2
+
+    async def start_host(self, hosts: Hosts) -> Pipe:
+        """Start a host on the simulated loop, whatever the engine is."""
+        from effactor_interpreters.simulation.world.hosts import LoopPipe
+
+        return LoopPipe(self)
 
     def identity(self) -> str:
         """Draw 32 hexadecimal digits, from the seed."""
@@ -500,7 +512,8 @@ class SimulatedWorld:
     def roots(self) -> list[str]:
         """List the paths of the living actors that are no other's children, in order."""
         cells = [cell for system in self.systems for cell in system.cells.values()]
-        return [cell.ref.path for cell in cells if cell.parent is None]
+        # The object of a placed actor has the ref that leads to its home.
+        return [c.ref.path for c in cells if c.parent is None and binding_of(c.ref) is c]
 
     def cell_at(self, path: str) -> Cell | None:
         """Find the living actor of a path, in any of the systems."""

@@ -1,0 +1,352 @@
+"""The home's end: `StandIn`, the actor at home, and `Placement`, the hosts of one dispatcher.
+
+A stand-in forwards each hook and message to the object on a host, and waits. So restarts, pools,
+middleware, and virtual and persistent actors need no code for hosts.
+
+Invariants:
+
+* The object is made at the first hook of its stand-in, and removed when the stand-in ends.
+* A handler has ended on its host before its stand-in takes the next message, also if it was
+  cancelled. Only the deadline of a shutdown does not wait for that.
+* The loss of a host is one failure of each of its actors. The messages that were being handled are
+  refused with `AskLost`, so that they are not supervised a second time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any, ClassVar, Final, final
+
+from typing_extensions import override
+
+from effactor.actors._actor import Actor
+from effactor.actors._stopping import StopMode
+from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
+from effactor_interpreters.hosts.mail import MailLink, Proxy, follow
+from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
+from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
+from effactor_interpreters.runtime.messages.addresses import receiver
+from effactor_interpreters.runtime.messages.replies import settle
+from effactor_interpreters.runtime.messages.system_messages import Failure
+from effactor_interpreters.runtime.scheduling.states import instance_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._stopping import StopPolicy
+    from effactor_interpreters.hosts.link import Answer
+    from effactor_interpreters.hosts.seam import Hosts
+    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.system.system import System
+
+_APART: Final = 1_000_000
+"""The distance between the first incarnations, and the first task ids, of two hosts."""
+
+_KEPT: Final = ("__effactor_props__", "__effactor_persistent__", "__effactor_runs_tasks__")
+
+
+class Placement:
+    """The hosts of one dispatcher in one system. An actor goes to the one that has the fewest."""
+
+    def __init__(self, system: System, hosts: Hosts) -> None:
+        self._system, self._hosts = system, hosts
+        self.size: int = hosts.size or system.world.cores()
+        self.links: list[ToHost] = []
+        self._classes: dict[Any, type[StandIn]] = {}
+
+    def stand_in(self, kind: Any) -> type[StandIn]:
+        """Return the class of the stand-ins for a class, or for a function that makes actors."""
+        is_class = isinstance(kind, type)
+        key = kind if is_class else getattr(kind, "__name__", "Actor").strip("<>")
+        if key not in self._classes:
+            kept = {name: getattr(kind, name) for name in _KEPT if hasattr(kind, name)}
+            made: Any = type(key.__name__ if is_class else key, (StandIn,), kept)
+            made.__effactor_placed__ = kind if is_class else Actor
+            if hasattr(kind, "message_of"):
+                made.message_of = staticmethod(kind.message_of)
+            if is_class:
+                made.__effactor_behavior__.priority_of = kind.__effactor_behavior__.priority_of
+            self._classes[key] = made
+        return self._classes[key]
+
+    def choose(self) -> ToHost:
+        """Return the link to the host that has the fewest actors, which may have yet to start."""
+        self.links = [link for link in self.links if not link.is_lost]
+        if len(self.links) < self.size and all(link.residents for link in self.links):
+            self.links.append(ToHost(self._system, self._hosts))
+        return min(self.links, key=lambda link: len(link.residents))
+
+    def end(self) -> None:
+        """Kill all hosts."""
+        for link in self.links:
+            link.kill()
+
+
+@final
+class ToHost(MailLink):
+    """The link to one host, from before its start to its end."""
+
+    def __init__(self, system: System, hosts: Hosts) -> None:
+        super().__init__(system)
+        self.residents: dict[str, StandIn] = {}  # by their paths
+        self._subscribers: dict[ActorRef[Any], Any] = {}  # the proxies of children on the host
+        self._failure: BaseException | None = None
+        self._first, self._is_greeted = _APART * next(system.dispatchers.numbers), False
+        self.started: asyncio.Event = asyncio.Event()
+        self.task: asyncio.Task[None] = asyncio.create_task(self._run(hosts), name="host")
+
+    async def _run(self, hosts: Hosts) -> None:
+        system = self.system
+        try:
+            pipe = await system.world.start_host(hosts)
+            self.started.set()
+            await self.read(pipe)
+        except Exception as error:
+            self._failure = error
+        finally:
+            self.kill()
+
+    async def ready(self) -> None:
+        """Wait until the host has started, or raise why it has not."""
+        await self.started.wait()
+        if self.pipe is None:
+            raise self._failure or self.loss()
+        if not self._is_greeted:
+            system = self.system
+            settings = system.name, system.is_nameless, system.strategy, system.ask_timeout
+            await self.ask("greet", self._first, list(system.dispatchers.hosts), settings)
+            self._is_greeted = True
+
+    def kill(self) -> None:
+        """End the host, and let its actors fail."""
+        if self.is_lost:
+            return
+        self.end()
+        self.started.set()
+        if self.pipe is None:
+            self.task.cancel()
+        else:
+            self.pipe.kill()
+        for stand_in in list(self.residents.values()):
+            stand_in.fail(self._failure or self.loss(), is_lost=True)
+
+    @override
+    def bind(self, ref: ActorRef[Any]) -> ActorRef[Any]:
+        if (cell := self.system.find(ref)) is not None:
+            return cell.ref
+        path, link = ref.path, None
+        while path and link is None:  # a child is on the host of its parent
+            path = path.rpartition("/")[0]
+            actor = getattr(self.system.cells.get(path), "actor", None)
+            link = actor.link if isinstance(actor, StandIn) else None
+        return Proxy(link or self, ref).ref
+
+    @override
+    def owner(self, ref: ActorRef[Any]) -> Cell | None:
+        return receiver(self.system, ref)
+
+    def do_fail(self, _answer: Answer, path: str, error: BaseException) -> None:
+        """Let the supervisor of a placed actor decide."""
+        if path in self.residents:
+            self.residents[path].fail(error)
+
+    def do_dead_letter(self, _answer: Answer, *letter: Any) -> None:
+        """Keep a dead letter of the host."""
+        self.system.dead_letter(*letter)
+
+    def do_publish(self, answer: Answer, topic: Any, message: Any, key: Any, by: Any) -> Any:
+        """Publish a message of the actor *by*."""
+        waits = self.system.topics.broker.publish(topic, message, key, by and self.system.find(by))
+        return waits and follow(answer, asyncio.ensure_future(waits))
+
+    def do_subscription(self, _answer: Answer, how: str, subscription: Any, ref: Any) -> None:
+        """Subscribe or unsubscribe an actor."""
+        cell = self.owner(ref)
+        if type(cell) is Proxy:
+            cell = self._subscribers.setdefault(ref, cell)
+        getattr(self.system.topics, how)(subscription, cell)
+
+
+@final
+class _Handling(asyncio.Future[tuple[Any, Any]]):
+    """Waits for a handler on a host. To cancel it cancels that handler, and waits on."""
+
+    system: System
+    interrupt: Callable[..., None]
+    is_cancelled = False
+
+    @override
+    def cancel(self, msg: Any = None) -> bool:
+        if self.done() or self.system.out_of_time:
+            return super().cancel(msg)
+        self.is_cancelled = True
+        self.interrupt(interrupts=True)
+        return True
+
+
+class StandIn(Actor[Any]):
+    """The actor at home whose object is on a host. Its subclasses have the names of the actors."""
+
+    envelopes = True
+    __effactor_placed__: ClassVar[type[Any]]  # the class of the object; `Actor` until it is known
+
+    def __init__(self, placement: Placement, factory: Any, check: Any) -> None:
+        self._placement, self._factory, self._check = placement, factory, check
+        self._policy: StopPolicy = StopMode.NEVER
+        self._has_started = False
+        self._forget_end: Callable[[], None] | None = None
+        self.link: ToHost | None = None  # while it has an object
+        self.stop_mode: StopManner = "now"  # of its children
+
+    @property
+    def __effactor_link__(self) -> ToHost | None:
+        """The link that the simulator ends when the actor crashes."""
+        return self.link
+
+    @property
+    def _own(self) -> Any:
+        return self._cell
+
+    async def _create(self) -> ToHost:
+        """Make the object. A host may have ended unnoticed, so each is tried once."""
+        cell = self._own
+        front = cell.router.front if cell.configuration is None else cell
+        concurrency = front.configuration.props.concurrency or 1
+        self._forget_end = call_when_stopped(cell, lambda _: self._leave())
+        tries = self._placement.size
+        while True:
+            link = self.link = self._placement.choose()
+            link.residents[cell.ref.path] = self
+            try:
+                await link.ready()
+                # An object of this path may be left, whose stand-in could not wait for its end.
+                await link.ask("remove", cell.ref.path, "now")
+                made = await link.ask(
+                    "create", self._factory, cell.ref, self.context.parent, concurrency
+                )
+                break
+            except ConnectionError:
+                if not link.is_lost or (tries := tries - 1) < 0:
+                    raise
+        kind, self._policy, subscriptions = made
+        self._check_class(kind, front.configuration.props)
+        self.__class__ = self._placement.stand_in(kind)
+        cell.adopt(self)
+        if not front.configuration.knows_object:
+            front.configuration.knows_object = True
+            front.configuration.policy = policy_of(cell, self._policy) or front.configuration.policy
+            front.configuration.settle()
+            front.configuration.is_bare = False
+            cell.system.subscribe_to(front, [*kind.__effactor_behavior__.topics, *subscriptions])
+        return link
+
+    def _check_class(self, kind: Any, props: Any) -> None:
+        name, is_known = kind.__name__, self.__effactor_placed__ is not Actor
+        if kind.keep_children:
+            raise TypeError(
+                f"spawn: {name} has keep_children, but a restarted actor may get another host; "
+                "leave out keep_children or dispatcher"
+            )
+        if not is_known and (
+            kind.__effactor_persistent__ or props.over(kind.__effactor_props__) != props
+        ):
+            raise TypeError(
+                f"spawn: the options of the class {name} cannot be applied, because a function "
+                f"creates the actor on a host; write spawn({name}) or spawn(partial({name}, ...))"
+            )
+        if self._check is not None:
+            self._check(self)
+
+    async def _hook(self, name: str, *arguments: Any) -> Any:
+        try:
+            link = self.link or await self._create()
+            return await link.ask("hook", self._own.ref.path, name, *arguments)
+        except BaseException:
+            if not self._has_started:
+                self._leave()
+            raise
+
+    def _leave(self) -> None:
+        """Remove the object, if there is one, without waiting."""
+        link, self.link, path = self.link, None, self._own.ref.path
+        if link is not None and link.residents.pop(path, None) and link.pipe is not None:
+            link.post("remove", path, "now")
+        if self._forget_end is not None:
+            self._forget_end()
+
+    def fail(self, error: BaseException, *, is_lost: bool = False) -> None:
+        """Let the supervisor decide. An actor whose object *is_lost* cannot resume."""
+        cell = self._own
+        if self._has_started and cell.is_alive:
+            if is_lost:
+                cell.system.log.error("the host of %s has ended", cell.full_path)
+                cell.cold_state.recovery.over = True
+                self._leave()
+            cell.fail_soon(Failure(error, None, instance_of(cell)))
+
+    @override
+    async def on_receive(self, message: Any) -> Any:
+        envelope: Any = self.context.message
+        cell, handling = self._own, _Handling(loop=self._own.system.loop)
+        outcome, value = "lost", None
+        if self.link is not None:
+            handling.system = cell.system
+            handling.interrupt = self.link.forward(
+                lambda *ended: settle(handling, ended), envelope, "handle", cell.ref.path, message
+            )
+            outcome, value = await handling
+        if outcome == "value":
+            if envelope.streamed:
+                envelope.stream.generates = True
+            return value
+        cause = value.cause if type(value) is HandlerFailed else value
+        if handling.is_cancelled and isinstance(
+            cause, asyncio.CancelledError | AskCancelled | None
+        ):
+            raise asyncio.CancelledError
+        if outcome == "raised":
+            raise value
+        if type(value) is Unhandled:
+            value.message = message
+        refused = value or AskLost(cell.full_path, message)
+        is_plain = isinstance(refused, AskFailed)
+        envelope.refused = refused if is_plain else HandlerFailed(cell.full_path, message, refused)
+        raise envelope.refused
+
+    @override
+    async def on_started(self) -> None:
+        await self._hook("on_started")
+        self._has_started = True
+        if self.link is not None and self.link.is_lost:  # since its answer
+            self.fail(self.link.loss(), is_lost=True)
+
+    @override
+    async def on_stopped(self) -> None:
+        self._has_started = False
+        try:
+            if self.link is not None and not self._own.system.out_of_time:
+                await self.link.ask("remove", self._own.ref.path, self.stop_mode)
+        finally:
+            self._leave()
+
+    @override
+    async def on_pre_restart(self, error: BaseException, message: Any) -> None:
+        await self._hook("on_pre_restart", error, message)
+
+    @override
+    async def on_restart(self, error: BaseException) -> None:
+        await self._hook("on_restart", error)
+
+    @override
+    async def save_state(self) -> Any:
+        return await self._hook("save_state")
+
+    @override
+    async def load_state(self, state: Any) -> None:
+        if self.link is not None or not self._has_started:  # else the next object loads it
+            await self._hook("load_state", state)
+
+    @override
+    def stop_policy(self) -> StopPolicy:
+        return self._policy

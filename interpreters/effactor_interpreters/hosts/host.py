@@ -1,0 +1,237 @@
+"""The host's end of a link: an actor system whose roots are the objects of placed actors.
+
+Invariants:
+
+* A placed object has the path and the ref that its actor has at home. So what it sends to itself,
+  also by a timer, passes its mailbox and its middleware there.
+* Its cell resumes after each failure, because the supervisor is at home.
+* Its children are ordinary actors of this system. Every other ref, and every topic, leads home.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from itertools import count
+from typing import TYPE_CHECKING, Any, final
+from weakref import WeakKeyDictionary
+
+from typing_extensions import override
+
+from effactor.actors._message import Terminated
+from effactor.actors._ref import ActorRef, Unbound
+from effactor.actors._spawn_options import DEFAULT
+from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor_interpreters.hosts.mail import MailLink, Proxy
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.actors.configured import (
+    Configuration,
+    ConfiguredCell,
+    overlapping,
+)
+from effactor_interpreters.runtime.context.context import CellContext
+from effactor_interpreters.runtime.lifecycle import termination
+from effactor_interpreters.runtime.messages.envelope import Question
+from effactor_interpreters.runtime.messages.system_messages import START, StopRequest
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.snapshots import Errand
+from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+
+if TYPE_CHECKING:
+    from effactor.actors._ref import StopManner
+    from effactor.actors._supervision import SupervisorStrategy
+    from effactor_interpreters.hosts.link import Answer
+    from effactor_interpreters.hosts.seam import Pipe
+
+
+async def run_host(pipe: Pipe) -> None:
+    """Be a host until the pipe ends. Then the engine ends the process: no hook runs any more."""
+    await HostSystem().serve(pipe)
+
+
+@final
+class HostSystem(System):
+    """The system of a host. It has the name and the settings of its home."""
+
+    def __init__(self) -> None:
+        public = object.__new__(ActorSystem)  # its constructor would make a second system
+        public._system = self  # pyright: ignore[reportPrivateUsage]
+        super().__init__(public, "host", None)
+        self.link: _ToHome = _ToHome(self)
+        self.parents: dict[Cell, ActorRef[Any] | None] = {}  # at home, of the placed objects
+        self.subscriptions = _HomeTopics(self, _HomeBroker(self.link))
+
+    async def serve(self, pipe: Pipe) -> None:
+        """Take calls until the pipe ends."""
+        self.enter()
+        if self.loop_end is not None:
+            self.loop_end.release()
+        await self.link.read(pipe)
+
+    def local_cell(self, ref: ActorRef[Any]) -> Cell | None:
+        """Find an actor whose mailbox is on this host."""
+        cell = self.cells.get(ref.path)
+        is_own = cell is not None and ref.incarnation in {None, cell.ref.incarnation}
+        return cell if is_own and cell not in self.parents else None
+
+    @override
+    def find(self, ref: ActorRef[Any]) -> Cell:
+        return self.local_cell(ref) or Proxy(self.link, ref)
+
+    @override
+    def at(self, path: str) -> ActorRef[Any]:
+        return self.find(ActorRef.at(self.relative(path))).ref
+
+    @cached_property
+    @override
+    def activations(self) -> Any:
+        return _HomeActivations(self)
+
+    @override
+    def context_of(self, cell: Cell) -> CellContext:
+        return _PlacedContext(cell) if cell in self.parents else CellContext(cell)
+
+    @override
+    def stop_cell(self, cell: Cell, mode: StopManner) -> None:
+        super().stop_cell(self.find(cell.ref) if cell in self.parents else cell, mode)
+
+    @override
+    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
+        def report(error: BaseException) -> Directive:
+            # The failure of any other message has reached the home as its outcome.
+            if message is None or isinstance(message, Terminated):
+                self.link.post("fail", cell.ref.path, error)
+            return Directive.RESUME
+
+        return OneForOneStrategy(decider=report) if cell in self.parents else self.strategy
+
+    @override
+    def forget(self, cell: Cell) -> None:
+        super().forget(cell)
+        self.parents.pop(cell, None)
+
+    @override
+    def dead_letter(
+        self, message: Any, target: str, reason: str, lost: str = "", *, is_kept: bool = True
+    ) -> None:
+        self.link.post("dead_letter", message, target, reason, lost)
+
+
+@final
+class _ToHome(MailLink):
+    """The calls that a host takes."""
+
+    sign = -1
+
+    def __init__(self, system: HostSystem) -> None:
+        super().__init__(system)
+        self._host = system
+        self._started: WeakKeyDictionary[Cell, None] = WeakKeyDictionary()
+
+    @override
+    def bind(self, ref: ActorRef[Any]) -> ActorRef[Any]:
+        return self._host.find(ref).ref
+
+    @override
+    def owner(self, ref: ActorRef[Any]) -> Cell | None:
+        return self._host.local_cell(ref)
+
+    def do_greet(self, _answer: Answer, first: int, names: list[str], settings: Any) -> None:
+        system = self._host
+        system.name, system.is_nameless, system.strategy, system.ask_timeout = settings
+        system.incarnation = max(first, system.incarnation)
+        system.events.next_span = count(first + system.events.next_span()).__next__
+        system.dispatchers.run_here(names)
+
+    def do_create(self, _answer: Answer, factory: Any, ref: Any, parent: Any, limit: float) -> Any:
+        """Make an object; return its class, its stop policy and its subscriptions."""
+        system = self._host
+        actor = system.make(factory)
+        cell = ConfiguredCell(system, actor, None, ref.path)
+        cell.configure(overlapping(cell, Configuration(DEFAULT), limit))
+        system.cells[ref.path], system.parents[cell] = cell, parent
+        cell.ref = Proxy(self, ref).ref
+        return type(actor), actor.stop_policy(), [*actor.subscriptions()]
+
+    def do_handle(self, answer: Answer, path: str, message: Any, about: Any) -> Answer:
+        return self.deliver(answer, self._host.cells[path], message, about)
+
+    def do_hook(self, answer: Answer, path: str, name: str, *arguments: Any) -> Answer:
+        cell = self._host.cells[path]
+        hook = Errand(name, lambda _: cell.finish(getattr(cell.actor, name)(*arguments)))
+        answer.is_optional = name != "save_state"
+        if name == "on_started":
+            cell.cold_state.starting, self._started[cell] = True, None
+        self._host.world.deliver(cell, Question((START if name == "on_started" else hook, answer)))
+        return answer
+
+    def do_remove(self, answer: Answer, path: str, mode: StopManner) -> Any:
+        """Stop the children of an object, run its `on_stopped`, and forget it."""
+        if (cell := self._host.cells.get(path)) is None:
+            return None
+        cell.cold_state.recovery.over = cell not in self._started  # then `on_stopped` does not run
+        termination.when_stopped(cell, answer)
+        self._host.world.deliver(cell, StopRequest(mode, path), urgent=mode != "graceful")
+        return answer
+
+
+class _PlacedContext(CellContext):
+    __slots__ = ()
+
+    @property
+    @override
+    def parent(self) -> ActorRef[Any] | None:
+        system: Any = self._cell.system
+        return system.parents.get(self._cell)  # type: ignore[no-any-return]
+
+
+class _HomeActivations:
+    """Finds virtual actors, which are activated at home."""
+
+    def __init__(self, system: HostSystem) -> None:
+        self._system = system
+
+    def at(self, path: str, bound: Any) -> Cell:
+        return self._system.find(
+            ActorRef(path, None, bound if isinstance(bound, Unbound) else Unbound(path))
+        )
+
+
+class _HomeBroker(MemoryBroker):
+    """Publishes at home."""
+
+    def __init__(self, link: MailLink) -> None:
+        super().__init__()
+        self.link = link
+
+    @override
+    def publish(self, topic: Any, message: Any, key: Any, sender: Any = None) -> Any:
+        return self.link.ask("publish", topic, message, key, sender and sender.ref)
+
+
+class _HomeTopics(Subscriptions):
+    """Subscribes actors at home."""
+
+    @override
+    def subscribe(self, subscription: Any, subscriber: Any, consumer: Any = None) -> None:
+        self._change("subscribe", subscription, subscriber)
+
+    @override
+    def unsubscribe(self, subscription: Any, subscriber: Any) -> None:
+        self._change("unsubscribe", subscription, subscriber)
+
+    def _change(self, how: str, subscription: Any, subscriber: Any) -> None:
+        if not isinstance(subscriber, Cell):
+            self.join()
+        system: Any = self.system
+        system.link.post("subscription", how, subscription, subscriber.ref)
+
+    @override
+    def join(self, *_arguments: Any, **_options: Any) -> Any:
+        raise RuntimeError(
+            "on a host, topics can only be published to and subscribed to by an actor; read the "
+            "topic in a handler with @handler(topic=...), or run this code at home"
+        )
+
+    route = join

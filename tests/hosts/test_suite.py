@@ -1,0 +1,455 @@
+"""The promises of hosts, on each engine: see tests/support/host_engines.py."""
+
+# The functions of `Do` get an actor of any class.
+# pyright: reportUnknownLambdaType=false, reportUnknownMemberType=false
+
+import asyncio
+import threading
+from functools import partial
+from typing import Any
+
+import pytest
+from host_engines import engine, killer, link_of, on_hosts, until
+from placed_actors import (
+    NEWS,
+    PID,
+    Account,
+    Add,
+    Cart,
+    Chief,
+    Count,
+    Counter,
+    Do,
+    FarChief,
+    FarShout,
+    Hooked,
+    Reader,
+    Shout,
+    TooMuch,
+    TwoArguments,
+    Urgent,
+)
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Directive,
+    OneForOneStrategy,
+    free_ask,
+    free_spawn,
+    pool,
+    virtual,
+)
+from effactor.actors import CancellationToken, MemoryMailbox, SendOptions
+from effactor.agents import AgentSystem, Task
+from effactor.errors import ActorStopped, AskCancelled, AskLost, MailboxFull, Unhandled
+from effactor.programs import stash
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+__all__ = ["engine"]
+
+
+class Log(Actor[Any]):
+    def __init__(self, lines: list[Any]) -> None:
+        self.lines = lines
+
+    def on_receive(self, message: Any) -> None:
+        self.lines.append(message)
+
+
+class Supervisor(Counter):
+    def __init__(self, directive: Directive) -> None:
+        super().__init__()
+        self.directive = directive
+
+    def supervisor_strategy(self) -> OneForOneStrategy:
+        return OneForOneStrategy(decider={Exception: self.directive})
+
+
+async def logged(system: ActorSystem) -> tuple[ActorRef[Any], list[Any]]:
+    lines: list[Any] = []
+    return await system.spawn(partial(Log, lines)), lines
+
+
+async def placed(
+    system: ActorSystem, kind: Any = Counter, **options: Any
+) -> tuple[ActorRef[Any], list[Any]]:
+    """Spawn an actor on a host; return it with what it tells its log."""
+    log, lines = await logged(system)
+    return await system.spawn(partial(kind, log), "placed", dispatcher="far", **options), lines
+
+
+async def blocked(ref: ActorRef[Any], lines: list[Any], **options: Any) -> "asyncio.Future[Any]":
+    running = asyncio.ensure_future(ref.ask_nowait(Do(Counter.block), **options))
+    await until(lambda: "blocks" in lines)
+    return running
+
+
+def fail(error: BaseException) -> Any:
+    raise error
+
+
+# ------------------------------------------------------------ as in one process
+
+
+@on_hosts
+async def test_a_program_places_an_actor_which_keeps_the_name_of_its_class(
+    system: ActorSystem,
+) -> None:
+    ref = await system.run_free(free_spawn(Counter, dispatcher="far"))
+    assert ref.name.startswith("Counter#")
+    assert await system.run_free(free_ask(ref, Add(3))) == 3
+    assert link_of(system, ref.path) is not None
+    with pytest.raises(Unhandled, match=f"/home{ref.path}"):
+        await system.ask(ref.path, "what")
+    assert await ref.ask(Add(0)) == 3
+
+
+@on_hosts
+async def test_messages_are_handled_once_and_in_order(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    for number in range(100):
+        await ref.tell(Do(lambda actor, number=number: actor.seen.append(number)))  # type: ignore[misc]
+    assert await ref.ask(Do(lambda actor: actor.seen)) == list(range(100))
+
+
+@on_hosts
+async def test_a_declared_failure_keeps_the_state_and_a_defect_restarts(
+    system: ActorSystem,
+) -> None:
+    ref, lines = await placed(system, Hooked)
+    await ref.ask(Add(1))
+    with pytest.raises(TooMuch) as declared:
+        await ref.ask(Add(5000))
+    assert str(declared.value) == "5000 is too much"
+    with pytest.raises(ZeroDivisionError) as defect:
+        await ref.ask(Do(lambda _: 1 / 0))
+    assert "in <lambda>" in "".join(defect.value.__notes__)
+    assert await ref.ask(Add(0)) == 0
+    assert lines == [
+        "started",
+        "pre_restart ZeroDivisionError Do",
+        "stopped 1",
+        "restart ZeroDivisionError",
+        "started",
+    ]
+
+
+@on_hosts
+async def test_a_failed_start_fails_the_spawn_and_frees_the_name(system: ActorSystem) -> None:
+    with pytest.raises(AssertionError):
+        await system.spawn(Hooked, "placed", dispatcher="far")
+    with pytest.raises(KeyError):
+        await system.spawn(lambda: fail(KeyError()), "placed", dispatcher="far")
+    ref, _ = await placed(system)
+    assert await ref.ask(Add(1)) == 1
+
+
+@on_hosts
+async def test_priorities_and_the_bound_of_the_mailbox_hold(system: ActorSystem) -> None:
+    log, lines = await logged(system)
+    ref = await system.spawn(
+        lambda: Counter(log), dispatcher="far", mailbox=MemoryMailbox(2, order="priority")
+    )
+    token = CancellationToken()
+    running = await blocked(ref, lines, options=SendOptions(cancellation=token))
+    late, urgent = ref.ask_nowait(Add(5)), ref.ask_nowait(Urgent())
+    with pytest.raises(MailboxFull):
+        ref.tell_nowait(Add(1))
+    token.cancel()
+    assert (await urgent, await late) == (0, 5)
+    with pytest.raises(AskCancelled):
+        await running
+    assert lines == ["blocks", "unblocked"]
+
+
+@on_hosts
+async def test_the_handler_sees_the_envelope(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+
+    def look(actor: Any) -> Any:
+        seen = actor.context.message
+        left = (seen.deadline - seen.sent_at).total_seconds()
+        return seen.id, seen.correlation_id, dict(seen.headers), round(left), seen.sender
+
+    home = await system.spawn(Counter)
+    options = SendOptions(id="a", correlation_id="b", headers={"c": 1})
+    seen = await home.ask(Do(lambda _: ref.ask(Do(look), timeout=100, options=options)))
+    assert seen == ("a", "b", {"c": 1}, 100, home)
+
+
+@on_hosts
+async def test_handlers_overlap_if_the_actor_is_reentrant(system: ActorSystem) -> None:
+    ref, lines = await placed(system, reentrant=True)
+    await ref.tell(Do(Counter.block))
+    await until(lambda: lines)
+    assert await ref.ask(Add(1)) == 1
+
+
+@on_hosts
+async def test_a_stream_is_ahead_by_its_credits_and_ends_when_it_is_left(
+    system: ActorSystem,
+) -> None:
+    ref, _ = await placed(system)
+    async with ref.ask_stream(Count(10**9), credits=4) as items:
+        assert [await anext(items) for _ in range(6)] == list(range(6))
+    assert 6 <= await ref.ask(Do(lambda actor: actor.made)) <= 10
+    assert [item async for item in ref.ask_stream(Count(50))] == list(range(50))
+    assert [item async for item in ref.ask_stream(Count(0))] == []
+    assert [item async for item in ref.ask_stream(Add(2))] == [2]
+
+
+@on_hosts
+async def test_stop_now_interrupts_the_handler_before_on_stopped(system: ActorSystem) -> None:
+    ref, lines = await placed(system, Hooked)
+    running = await blocked(ref, lines)
+    await ref.stop("now")
+    await ref.join()
+    with pytest.raises(ActorStopped):
+        await running
+    assert lines == ["started", "blocks", "unblocked", "stopped 0"]
+
+
+@on_hosts
+async def test_stop_self_handles_the_mail_that_waits_at_home(system: ActorSystem) -> None:
+    ref, lines = await placed(system, Hooked, mailbox=MemoryMailbox(5))
+    ref.tell_nowait(Do(lambda actor: actor.stop_self()))
+    ref.tell_nowait(Add(7))
+    await ref.join()
+    assert lines == ["started", "stopped 7"]
+
+
+@on_hosts
+async def test_mail_behind_stop_self_gets_actor_stopped(system: ActorSystem) -> None:
+    ref, lines = await placed(system, Hooked, mailbox=MemoryMailbox(5))
+
+    async def stop(actor: Any) -> None:
+        await actor.stop_self("current")
+        await asyncio.sleep(0.01)  # in the simulator, a stop takes a step
+
+    ref.tell_nowait(Do(stop))
+    with pytest.raises(ActorStopped):
+        await ref.ask(Add(7))
+    await ref.join()
+    assert lines == ["started", "stopped 0"]
+
+
+@on_hosts
+async def test_watch_stop_and_join_work_in_both_directions(system: ActorSystem) -> None:
+    far, lines = await placed(system)
+    log, at_home = await logged(system)
+    near, other = await system.spawn(partial(Counter, log)), await system.spawn(Counter, "other")
+    await near.ask(Do(lambda actor: actor.context.watch(far)))
+    await far.ask(Do(lambda actor: actor.context.watch(other)))
+    await far.ask(Do(lambda _: other.stop()))
+    await far.ask(Do(lambda _: other.join()))
+    await until(lambda: lines == ["/other"])
+    await far.stop()
+    await until(lambda: at_home == ["/placed"])
+
+
+@on_hosts
+async def test_refs_work_between_the_home_and_all_hosts(system: ActorSystem) -> None:
+    near = await system.spawn(Counter, "near", mailbox=MemoryMailbox(5))
+    one, two = [await system.spawn(Counter, dispatcher="far") for _ in range(2)]
+    assert link_of(system, one.path) is not link_of(system, two.path)
+    child = await one.ask(Do(lambda actor: actor.spawn(Counter, "child", dispatcher="far")))
+    assert child.path == f"{one.path}/child"
+    assert await child.ask(PID) == await one.ask(PID)
+    assert await child.ask(Do(lambda actor: actor.context.parent)) == one
+    for target in near, one, child:
+        await two.ask(Do(lambda _, to=target: to.tell(Add(1))))  # type: ignore[misc]
+        assert await two.ask(Do(lambda _, to=target: free_ask(to, Add(1)))) == 2  # type: ignore[misc]
+    assert await two.ask(Do(lambda actor: actor.ask("/near", Add(1)))) == 3
+    await one.stop()
+    await child.join()
+    with pytest.raises(ActorStopped):
+        await two.ask(Do(lambda _: child.ask(Add(1))))
+
+
+@on_hosts
+async def test_the_parent_of_a_placed_actor_is_the_ref_at_home(system: ActorSystem) -> None:
+    parent = await system.spawn(Counter)
+    child = await parent.ask(Do(lambda actor: actor.spawn(Counter, dispatcher="far")))
+    assert await child.ask(Do(lambda actor: actor.context.parent)) is parent
+
+
+@on_hosts
+async def test_a_pool_has_a_worker_on_each_host(system: ActorSystem) -> None:
+    ref = await system.spawn(pool(Counter, 2), "pool", dispatcher="far")
+    assert link_of(system, "/pool/1") is not link_of(system, "/pool/2")
+    assert await asyncio.gather(ref.ask(Add(1)), ref.ask(Add(1))) in ([1, 1], [1, 2], [2, 1])
+
+
+@on_hosts
+async def test_virtual_actors_are_activated_at_home_and_stop_when_idle(system: ActorSystem) -> None:
+    far, _ = await placed(system)
+    cart = virtual(Cart, "ada")
+
+    async def add_two(actor: Any) -> Any:
+        return await asyncio.gather(*(actor.ask(cart, Add(1)) for _ in range(2)))
+
+    assert sorted(await far.ask(Do(add_two))) == [1, 2]
+    await until(lambda: cart.path not in system.actors())
+    assert await system.ask(cart, Add(1)) == 1
+
+
+@on_hosts
+async def test_snapshots_reach_the_object(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    await system.load_state({"/placed": 4})
+    await ref.ask(Add(1))
+    assert await system.save_state() == {"/placed": 5}
+
+
+@on_hosts
+async def test_topics_are_those_of_the_home(system: ActorSystem) -> None:
+    log, lines = await logged(system)
+    await system.spawn(partial(Reader, log), "near")
+    await system.spawn(lambda: Reader(log), "far", dispatcher="far")
+    ref = await system.spawn(Counter, "parent", dispatcher="far")
+    await ref.ask(Do(lambda actor: actor.spawn(partial(Reader, log), "child")))
+    await ref.ask(Do(lambda actor: actor.context.system.publish(NEWS, "it")))
+    await until(lambda: len(lines) == 3)
+    assert sorted(lines) == ["/far read it", "/near read it", "/parent/child read it"]
+
+
+@pytest.mark.parametrize("timer", ["schedule_once", "every"])
+def test_the_failure_of_a_timers_message_goes_to_the_supervisor(engine: Any, timer: str) -> None:
+    async def body(system: ActorSystem) -> None:
+        ref, lines = await placed(system, Hooked)
+        await ref.tell(Do(lambda actor: getattr(actor.context, timer)(0.01, Do(lambda _: 1 / 0))))
+        await until(lambda: "restart ZeroDivisionError" in lines)
+
+    engine(body)
+
+
+@on_hosts
+async def test_what_a_child_escalates_goes_to_the_supervisor(system: ActorSystem) -> None:
+    top = await system.spawn(partial(Supervisor, Directive.STOP))
+    escalating = partial(Supervisor, Directive.ESCALATE)
+    ref = await top.ask(Do(lambda actor: actor.spawn(escalating, dispatcher="far")))
+    child = await ref.ask(Do(lambda actor: actor.spawn(Counter)))
+    await child.tell(Do(lambda _: 1 / 0))
+    await ref.join()
+    with pytest.raises(ActorStopped, match="ZeroDivisionError"):
+        await ref.ask(Add(1))
+
+
+# ------------------------------------------------------------ agents
+
+
+@pytest.mark.parametrize(("chief", "helper"), [(Chief, FarShout), (FarChief, Shout)])
+def test_an_agent_has_the_same_events_as_at_home(engine: Any, chief: Any, helper: Any) -> None:
+    async def events(system: ActorSystem, agent: Any, other: Any) -> list[Any]:
+        run = AgentSystem(system).run(agent, other, run_id="run")
+        seen = [event async for event in run]
+        assert run.result.output == "HI!"
+        assert len({event.task_id for event in seen}) == 2
+        return [(e.type, e.sequence, e.run_id, e.parent_task_id, e.parent_agent_path) for e in seen]
+
+    async def body(system: ActorSystem) -> None:
+        expected = await events(system, Chief, Shout)
+        assert await events(system, chief, helper) == expected
+        assert await events(system, chief, await system.spawn(helper)) == expected
+
+    engine(body)
+
+
+@on_hosts
+async def test_a_placed_agent_has_its_card_and_goes_on_after_a_failed_task(
+    system: ActorSystem,
+) -> None:
+    ref = await system.spawn(FarShout)
+    assert AgentSystem(system).agents() == [(ref, FarShout.describe())]
+    before = system_of(system).cells[ref.path].actor
+    with pytest.raises(RuntimeError, match="1 and 2"):
+        await ref.ask(Task(""))
+    assert (await ref.ask(Task("a"))).output == "A"
+    assert system_of(system).cells[ref.path].actor is before
+
+
+# ------------------------------------------------------------ what is refused
+
+
+@on_hosts
+async def test_what_cannot_travel_fails_only_its_message(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    await ref.ask(Add(1))
+    lock = threading.Lock()
+    for message in Do(lambda _: lock), Do(lambda _: threading.Lock()):
+        with pytest.raises(TypeError, match=r"cannot be sent to another .*lock.*send plain data"):
+            await ref.ask(message)
+        await ref.tell(message)
+    with pytest.raises(TypeError, match="cannot be rebuilt"):
+        await ref.ask(Do(lambda _: Broken()))
+    assert await ref.ask(Add(1)) == 2
+    assert ["cannot be sent" in letter.reason for letter in system.dead_letters] == [True]
+
+
+class Broken:
+    def __reduce__(self) -> Any:
+        return int, ("no number",)
+
+
+@on_hosts
+async def test_an_error_that_cannot_be_rebuilt_is_a_runtime_error(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    with pytest.raises(RuntimeError, match="TwoArguments: 1 and 2") as caught:
+        await ref.ask(Do(lambda _: fail(TwoArguments(1, 2))))
+    assert "give the class a __reduce__" in caught.value.__notes__[0]
+
+
+@on_hosts
+async def test_stashing_on_a_host_is_an_error(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    with pytest.raises(RuntimeError, match="runs on a host, and its mailbox is at home"):
+        await ref.ask(Do(lambda _: stash()))
+
+
+@on_hosts
+async def test_options_of_a_class_that_a_lambda_hides_are_an_error(system: ActorSystem) -> None:
+    with pytest.raises(TypeError, match=r"created it at home; write spawn\(partial\(Cart"):
+        await system.spawn(lambda: Cart())  # noqa: PLW0108 - the lambda is the point
+    with pytest.raises(TypeError, match=r"options of the class Account .* spawn\(Account\)"):
+        await system.spawn(lambda: Account(), "a", dispatcher="far")  # noqa: PLW0108 - the same
+    assert not system.actors()
+
+
+# ------------------------------------------------------------ a lost host
+
+
+@on_hosts
+async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_mail(
+    system: ActorSystem,
+) -> None:
+    ref, lines = await placed(system, Hooked)
+    await ref.ask(Add(100))
+    kill = await killer(system, ref, ref.ask(PID))
+    running = await blocked(ref, lines)
+    waiting = [ref.ask_nowait(Add(1)) for _ in range(50)]
+    kill()
+    with pytest.raises(AskLost):
+        await running
+    assert await asyncio.gather(*waiting) == list(range(1, 51))
+    assert lines == ["started", "blocks", "restart ConnectionError", "started"]
+
+
+@on_hosts
+async def test_the_supervisors_of_the_idle_actors_of_a_killed_host_decide(
+    system: ActorSystem,
+) -> None:
+    log, lines = await logged(system)
+    refs: list[Any] = []
+    for directive in Directive.STOP, Directive.RESUME:
+        top = await system.spawn(partial(Supervisor, directive))
+        refs += [await top.ask(Do(lambda a: a.spawn(partial(Hooked, log), dispatcher="far")))]
+    account = await system.spawn(Account, "ada")
+    before = await account.ask(Add(5))
+    for kill in [await killer(system, ref, ref.ask(PID)) for ref in refs]:
+        kill()
+    await refs[0].join()
+    await until(lambda: "restart ConnectionError" in lines)  # there is nothing to resume
+    assert await refs[1].ask(Add(1)) == 1
+    assert await account.ask(Add(1)) == before + 1
