@@ -199,7 +199,7 @@ async def test_w14_an_actor_of_coroutines_alone_is_refused(system: ActorSystem) 
 
     with pytest.raises(TypeError, match="Loopy has only `async def` handlers, which run on"):
         await system.spawn(Loopy, dispatcher="thread")
-    with pytest.raises(ValueError, match="dispatcher must be one of 'thread', got 'io'"):
+    with pytest.raises(ValueError, match="dispatcher must be one of 'thread', 'process', got 'io'"):
         await system.spawn(Blocking, dispatcher="io")
     assert not system_of(system).cells
 
