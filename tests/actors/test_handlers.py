@@ -11,7 +11,7 @@ from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedD
 from common import Get, refused
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor import Actor, ActorRef, Do, Message, Program, handler, program, pure
+from effactor import Actor, ActorRef, ActorSystem, Do, Message, Program, handler, program, pure
 
 T = TypeVar("T")
 
@@ -502,7 +502,15 @@ def test_a_declared_family_is_covered_by_handlers_of_its_members() -> None:
     with refused("Runner declares Command but has no handler for it"):
 
         class Runner(Actor[Command]):
-            pass
+            def run(self) -> None: ...
+
+
+async def test_a_class_without_methods_is_refused_at_its_spawn(system: ActorSystem) -> None:
+    class Empty(Actor[Inc]):
+        pass
+
+    with refused("Empty declares Inc but has no handler for it"):
+        await system.spawn(Empty)
 
 
 def test_a_handler_for_an_undeclared_message_is_refused() -> None:

@@ -26,7 +26,9 @@ from effactor_interpreters.runtime.streamed_replies.stream import END
 if TYPE_CHECKING:
     from effactor_interpreters.hosts.link import Link
 
-_BASE: Final[Any] = imported("a dispatcher of hosts", "cloudpickle", "it", "processes").Pickler
+_BASE: Final[Any] = imported(
+    "a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes"
+).Pickler
 _LOADING: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
 _WAY_OUT: Final = "send plain data, and create locks, files and connections in on_started"
 
