@@ -62,6 +62,7 @@ pytest_plugins = [
     "redis_servers",
     "kafka_servers",
     "postgres_servers",
+    "ray_servers",
     "plugin_sessions",
     "pytester",
     "tiers",

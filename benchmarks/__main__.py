@@ -20,6 +20,7 @@ from benchmarks import (
     durable,
     engine,
     ephemerals,
+    hosts,
     memory,
     observing,
     on_kafka,
@@ -55,6 +56,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         streams,
         on_kafka,
         processes,
+        hosts,
         durable,
         starting,
     )

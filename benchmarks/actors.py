@@ -167,3 +167,23 @@ class RelayState:
             return 0
         answer: int = await self.following.ask(message)
         return 1 + answer
+
+
+class Computing(Actor[Get]):
+    """Its handler keeps a core busy."""
+
+    @handler
+    def get(self, message: Get) -> int:
+        return sum(number * number for number in range(message.number))
+
+
+def echo(message: Get) -> int:
+    """Do what `Plain` does, for an executor."""
+    return message.number
+
+
+class Echo:
+    """Does what `Plain` does, as a Ray actor."""
+
+    def get(self, message: Get) -> int:
+        return message.number

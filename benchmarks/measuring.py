@@ -86,12 +86,15 @@ class Comparison:
         )
 
 
-async def compare(effort: Effort, *cases: Case) -> Comparison:
+async def compare(
+    effort: Effort, *cases: Case, clock: Callable[[], float] = time.process_time
+) -> Comparison:
     """Measure cases side by side.
 
     Args:
         effort: How long.
         cases: The alternatives.
+        clock: What is read before and after a run.
 
     Returns:
         Their samples, without those of a first repetition that warms up.
@@ -102,9 +105,9 @@ async def compare(effort: Effort, *cases: Case) -> Comparison:
         for case in cases:
             gc.collect()
             before = 0 if case.handled is None else await case.handled()
-            begin = time.process_time()
+            begin = clock()
             await case.run()
-            elapsed = time.process_time() - begin
+            elapsed = clock() - begin
             if case.handled is not None:
                 handled = await case.handled() - before
                 lost[case.name] += abs(case.operations - handled)

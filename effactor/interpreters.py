@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.stepping import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.hosts.processes import ProcessHosts
+    from effactor_interpreters.hosts.ray import RayHosts
     from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
@@ -47,6 +48,7 @@ __all__ = [
     "KafkaBroker",
     "MemoryBroker",
     "ProcessHosts",
+    "RayHosts",
     "RedisBroker",
     "RedisMailbox",
     "RedisModel",
@@ -82,6 +84,7 @@ _HOMES = {
     "KafkaBroker": "effactor_interpreters.brokers.kafka.broker",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
     "ProcessHosts": "effactor_interpreters.hosts.processes",
+    "RayHosts": "effactor_interpreters.hosts.ray",
     "RedisBroker": "effactor_interpreters.brokers.redis.broker",
     "RedisMailbox": "effactor_interpreters.remote.mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",

@@ -19,17 +19,21 @@ from typing import Any, Final
 import pytest
 
 from effactor import ActorRef, ActorSystem
-from effactor.interpreters import ProcessHosts, Simulation, simulate
+from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
 from effactor_interpreters.hosts.seam import Hosts
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 Body = Callable[[ActorSystem], Coroutine[Any, Any, None]]
 Run = Callable[[Body], None]
 
-REAL: Final[dict[str, Callable[[], Hosts]]] = {"process": lambda: ProcessHosts(2)}
+REAL: Final[dict[str, Callable[[], Hosts]]] = {
+    "process": lambda: ProcessHosts(2),
+    "ray": lambda: RayHosts(2),
+}
 """The engines with real processes, by name."""
 
-SELECTED: Final = os.environ.get("EFFACTOR_TEST_HOSTS", "simulator,process").split(",")
+MARKS: Final = {"process": [pytest.mark.slow], "ray": [pytest.mark.slow, pytest.mark.ray]}
+SELECTED: Final = os.environ.get("EFFACTOR_TEST_HOSTS", "simulator,process,ray").split(",")
 
 
 def _simulated(body: Body) -> None:
@@ -59,7 +63,7 @@ async def _alone(system: ActorSystem, body: Body) -> None:
 
 @pytest.fixture(
     scope="module",
-    params=[pytest.param(e, marks=[pytest.mark.slow] if e in REAL else []) for e in SELECTED],
+    params=[pytest.param(e, marks=MARKS.get(e, [])) for e in SELECTED],
 )
 def engine(request: pytest.FixtureRequest) -> Iterator[Run]:
     """A function that runs a test on one engine."""

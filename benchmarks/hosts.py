@@ -1,0 +1,150 @@
+"""Actors on hosts, against `ProcessPoolExecutor` and plain Ray actors.
+
+The work is in other processes, so these rows compare wall-clock times. A peer is measured with
+`await` and with a blocking call, and the quicker counts. Ray runs in a network namespace of its
+own: see tests/support/ray_cluster.py.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import multiprocessing
+import subprocess
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import asdict
+from importlib import import_module
+from pathlib import Path
+from runpy import run_path
+from typing import Any, Final
+
+from benchmarks.actors import Computing, Echo, Get, Plain, echo
+from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead, speedup
+from effactor import ActorRef, ActorSystem, pool
+from effactor.interpreters import ProcessHosts, RayHosts
+
+TOPIC = "hosts"
+
+ROOT: Final = Path(__file__).parents[1]
+CLUSTER: Final = str(ROOT / "tests" / "support" / "ray_cluster.py")
+AT_ONCE: Final = 100
+WORK: Final = Get(2_000_000)  # about 0.1 s
+
+
+def repeated(name: str, times: int, each: int, step: Callable[[], Awaitable[object]]) -> Case:
+    async def run() -> None:
+        for _ in range(times):
+            await step()
+
+    return Case(name, times * each, run)
+
+
+def asking(name: str, times: int, refs: list[ActorRef[Get]], message: Get) -> Case:
+    """Ask all *refs* at once, so many times."""
+    if len(refs) == 1:
+        return repeated(name, times, 1, lambda: refs[0].ask(message))
+    return repeated(
+        name, times, len(refs), lambda: asyncio.gather(*(ref.ask_nowait(message) for ref in refs))
+    )
+
+
+def quicker(measured: Comparison) -> str:
+    return min("awaited", "blocking", key=measured.seconds)
+
+
+async def two_against_one(effort: Effort, engine: str, hosts: ProcessHosts | RayHosts) -> Row:
+    async with ActorSystem(dispatchers={"process": hosts}) as system:
+        two = await system.spawn(pool(Computing, 2), dispatcher="process")
+        one = await system.spawn(pool(Computing, 1), dispatcher="process")
+        cases = asking("two", 1, [two] * 8, WORK), asking("one", 1, [one] * 8, WORK)
+        measured = await compare(effort, *cases, clock=time.perf_counter)
+    what = f"a pool of two that compute, against one, {engine}"
+    return speedup(TOPIC, what, measured, "two", "one", 1.8)
+
+
+async def on_processes(effort: Effort) -> list[Row]:
+    made = [await two_against_one(effort, "processes", ProcessHosts(2))]
+    loop, times, message = asyncio.get_running_loop(), effort.times(1000), Get(1)
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as executor:
+
+        async def blocking() -> None:
+            executor.submit(echo, message).result()
+
+        async with ActorSystem() as system, ActorSystem() as without:
+            placed = await system.spawn(Plain, dispatcher="process")
+            lone = await compare(
+                effort,
+                asking("ours", times, [placed], message),
+                repeated(
+                    "awaited", times, 1, lambda: loop.run_in_executor(executor, echo, message)
+                ),
+                repeated("blocking", times, 1, blocking),
+                clock=time.perf_counter,
+            )
+            at_home = await compare(
+                effort,
+                asking("with", 200 * times, [await system.spawn(Plain)], message),
+                asking("without", 200 * times, [await without.spawn(Plain)], message),
+            )
+    return [
+        *made,
+        overhead(TOPIC, "a lone ask, against ProcessPoolExecutor", lone, "ours", quicker(lone), 2),
+        overhead(TOPIC, "an ask at home, with hosts and without", at_home, "with", "without", 1.05),
+    ]
+
+
+async def on_ray(effort: Effort) -> list[Row]:
+    ray: Any = import_module("ray")
+    made = [await two_against_one(effort, "Ray", RayHosts(2))]
+    plain, message = ray.remote(Echo).remote(), Get(1)
+
+    async def against_plain(times: int, refs: list[ActorRef[Get]], *more: Case) -> Comparison:
+        width = len(refs)
+
+        async def awaited() -> None:
+            await asyncio.gather(*(plain.get.remote(message) for _ in range(width)))
+
+        async def blocking() -> None:
+            ray.get([plain.get.remote(message) for _ in range(width)])
+
+        return await compare(
+            effort,
+            asking("ours", times, refs, message),
+            *more,
+            repeated("awaited", times, width, awaited),
+            repeated("blocking", times, width, blocking),
+            clock=time.perf_counter,
+        )
+
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        refs = [await system.spawn(Plain, dispatcher="ray") for _ in range(AT_ONCE)]
+        lone = await against_plain(effort.times(200), refs[:1])
+        one = asking("one", 1, refs[:1] * AT_ONCE, message)
+        many = await against_plain(effort.times(10), refs, one)
+    at_once = f"{AT_ONCE} asks at once"
+    return [
+        *made,
+        overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone)),
+        speedup(TOPIC, f"{at_once}, against a Ray actor", many, "ours", quicker(many), 3),
+        speedup(TOPIC, f"{at_once}, against a Ray actor with await", many, "ours", "awaited"),
+        speedup(TOPIC, f"{at_once} of one actor, against a Ray actor", many, "one", quicker(many)),
+    ]
+
+
+async def rows(effort: Effort) -> list[Row]:
+    """Measure processes here, and Ray in a process of its own."""
+    made = await on_processes(effort)
+    command = sys.executable, "-m", __name__, json.dumps(asdict(effort))
+    printed = subprocess.check_output(  # noqa: ASYNC221 - nothing else runs
+        run_path(CLUSTER)["isolated"](*command), cwd=ROOT, timeout=900
+    )
+    return [*made, *(Row(**row) for row in json.loads(printed.splitlines()[-1]))]
+
+
+if __name__ == "__main__":
+    with run_path(CLUSTER)["two_nodes"](cpus=2):
+        found = asyncio.run(on_ray(Effort(**json.loads(sys.argv[1]))))
+    print(json.dumps([asdict(row) for row in found]))

@@ -1,0 +1,231 @@
+"""What only Ray has. Tests with the mark `ray` run in the session that the first test starts."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+import subprocess
+import sys
+from collections.abc import Callable
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+import pytest
+from ray_cluster import INSIDE, add_node, isolated, two_nodes
+
+from effactor import Actor, ActorRef, ActorSystem, pool
+from effactor.errors import AskLost
+from effactor.interpreters import RayHosts
+
+ROOT = Path(__file__).parents[2]
+
+pytestmark = pytest.mark.slow
+
+
+def ray() -> Any:
+    return import_module("ray")
+
+
+def process(pid: int) -> Any:
+    return import_module("psutil").Process(pid)
+
+
+def lives(pid: int) -> bool:
+    return Path(f"/proc/{pid}").exists()
+
+
+async def until(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - another process has no event
+            await asyncio.sleep(0.05)
+
+
+class Probe(Actor[object]):
+    """Replies where it runs. With a folder, it first signs there and waits for the file `go`."""
+
+    async def on_receive(self, message: object) -> tuple[int, str]:
+        if isinstance(message, Path):
+            (message / str(os.getpid())).touch()
+            await until((message / "go").exists)
+        return os.getpid(), ray().get_runtime_context().get_node_id()
+
+
+async def both_workers(workers: ActorRef[object], folder: Path) -> list[asyncio.Future[Any]]:
+    """Make an ask run in each of two workers, until the file `go` exists."""
+    await asyncio.to_thread(folder.mkdir)
+    asks = [workers.ask_nowait(folder) for _ in range(2)]
+    await until(lambda: len([*folder.iterdir()]) == 2)
+    return asks
+
+
+@pytest.mark.timeout(900)
+def test_the_tests_on_ray_pass() -> None:
+    paths = "tests/hosts", "docs/examples/primes"
+    command = isolated(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-v", *paths)
+    environment = {name: it for name, it in os.environ.items() if not name.startswith("PYTEST_")}
+    # It prints into this test's output, so the report is there also after a timeout.
+    ended = subprocess.run(command, cwd=ROOT, env=environment, check=False)
+    if ended.returncode:
+        again = f"python tests/support/ray_cluster.py pytest {' '.join(paths)}"
+        pytest.fail(f"the report of the tests on Ray is below; to repeat: {again}", pytrace=False)
+
+
+def test_the_cluster_refuses_to_start_outside_its_namespace(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setitem(sys.modules, "ray", None)  # not even if this test fails
+    monkeypatch.delenv(INSIDE, raising=False)
+    with pytest.raises(OSError, match="Ray listens on every interface"), two_nodes(1):
+        pass
+
+
+def test_where_no_namespace_can_be_made_the_error_says_why(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    (tmp_path / "unshare").write_text("#!/bin/sh\necho not permitted >&2; exit 1")
+    (tmp_path / "unshare").chmod(0o700)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(OSError, match=r"(?s)none can be made.*--map-root-user: not permitted"):
+        isolated("true")
+
+
+def test_without_its_extra_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "ray", None)
+    with pytest.raises(ModuleNotFoundError, match=re.escape("pip install 'effactor[ray]'")):
+        RayHosts(1)
+
+
+@pytest.mark.ray
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("start_timeout", 0),
+        ("num_cups", 1),
+        ("lifetime", "detached"),
+        ("name", "host"),
+        ("max_restarts", 1),
+        ("max_task_retries", 1),
+        ("max_concurrency", 1),
+    ],
+)
+def test_a_bad_option_is_named_at_once(name: str, value: Any) -> None:
+    with pytest.raises(ValueError, match=name):
+        RayHosts(1, **{name: value})
+
+
+@pytest.mark.ray
+async def test_resources_that_the_cluster_lacks_are_named_and_not_waited_for() -> None:
+    hosts = RayHosts(1, num_gpus=1, start_timeout=0.5)
+    async with ActorSystem(dispatchers={"gpu": hosts}) as system:
+        with pytest.raises(Exception, match=r"0.5 s.*'num_gpus': 1.*'memory'.*start_timeout"):
+            await system.spawn(Probe, dispatcher="gpu")
+    actors = import_module("ray._private.state").actors
+    await until(lambda: {actor["State"] for actor in actors().values()} == {"DEAD"})
+
+
+@pytest.mark.ray
+async def test_a_host_that_ray_cannot_place_fails_the_spawn_with_rays_reason() -> None:
+    strategies = import_module("ray.util.scheduling_strategies")
+    nowhere = strategies.NodeAffinitySchedulingStrategy("ab" * 28, soft=False)
+    async with ActorSystem(dispatchers={"ray": RayHosts(1, scheduling_strategy=nowhere)}) as system:
+        with pytest.raises(Exception, match="not schedulable"):
+            await system.spawn(Probe, dispatcher="ray")
+
+
+@pytest.mark.ray
+async def test_a_host_that_ray_calls_unavailable_is_killed_and_never_used_again(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        probe = await system.spawn(Probe, dispatcher="ray")
+        pid, _ = await probe.ask("where")
+        running = probe.ask_nowait(tmp_path)
+        await until((tmp_path / str(pid)).exists)
+        ports = {it.laddr.port for it in process(pid).net_connections() if it.status == "LISTEN"}
+        for connection in process(os.getpid()).net_connections():
+            if connection.raddr and connection.raddr.port in ports:
+                with socket.socket(fileno=os.dup(connection.fd)) as cut:
+                    cut.shutdown(socket.SHUT_RDWR)  # the host lives, and Ray would connect again
+        with pytest.raises(AskLost):
+            await running
+        assert "temporarily unavailable" in caplog.text
+        assert (await probe.ask("where"))[0] != pid
+        await until(lambda: not lives(pid))
+
+
+@pytest.mark.ray
+async def test_a_pool_becomes_whole_again_after_a_node_is_killed(
+    ray_cluster: Any, tmp_path: Path
+) -> None:
+    (node,) = ray_cluster.worker_nodes
+    await until(lambda: ray().available_resources().get("CPU") == 4)  # so each node gets a host
+    async with ActorSystem(dispatchers={"ray": RayHosts(2)}) as system:
+        workers = await system.spawn(pool(Probe, 2), dispatcher="ray")
+        running = await both_workers(workers, tmp_path / "before")
+        waiting = [workers.ask_nowait("where") for _ in range(10)]
+        raylet = process(node.all_processes["raylet"][0].process.pid)
+        for each in raylet, *raylet.children(recursive=True):
+            each.kill()
+        ray_cluster.remove_node(node, allow_graceful=False)
+        try:
+            (lost,), (other,) = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+            assert isinstance(lost.exception(), AskLost)
+            (tmp_path / "before" / "go").touch()
+            await asyncio.gather(other, *waiting)
+
+            running = await both_workers(workers, tmp_path / "after")
+            (tmp_path / "after" / "go").touch()
+            assert {at for _, at in await asyncio.gather(*running)} == {other.result()[1]}
+        finally:
+            add_node(ray_cluster, num_cpus=2)
+
+
+HOME = """
+import asyncio, os, sys, ray
+from effactor import Actor, ActorSystem
+from effactor.interpreters import RayHosts
+
+out, sys.stdout = sys.stdout, sys.stderr  # Ray prints, too
+
+class Pid(Actor[str]):
+    async def on_receive(self, message):
+        await asyncio.sleep(1000 if message == "wait" else 0)
+        return os.getpid()
+
+async def main():
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        try:
+            await system.spawn(Pid, dispatcher="ray")
+        except Exception as error:
+            print(ray.is_initialized(), error, file=out)
+        ray.init(address="auto", log_to_driver=False)
+        ref = await system.spawn(Pid, dispatcher="ray")
+        pid, waiting = await ref.ask("pid"), ref.ask_nowait("wait")
+        print(pid, file=out, flush=True)
+        await asyncio.to_thread(sys.stdin.readline)
+        ray.shutdown()
+        error, = await asyncio.gather(waiting, return_exceptions=True)
+    print(ray.is_initialized(), type(error).__name__, file=out, flush=True)
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.ray
+@pytest.mark.parametrize("end", ["kill -9", "ray.shutdown"])
+async def test_hosts_need_ray_init_and_end_with_the_home_or_its_connection(end: str) -> None:
+    pipe = subprocess.PIPE
+    with subprocess.Popen([sys.executable, "-c", HOME], stdin=pipe, stdout=pipe, text=True) as home:  # noqa: ASYNC220 - nothing else runs
+        assert home.stdout is not None
+        try:
+            assert re.match(r"False .*call ray\.init\(\)", home.stdout.readline())
+            pid = int(home.stdout.readline())
+            assert lives(pid)
+            if end == "ray.shutdown":
+                assert home.communicate("\n", timeout=60)[0] == "False AskLost\n"
+        finally:
+            home.kill()
+    await until(lambda: not lives(pid))

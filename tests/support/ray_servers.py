@@ -1,0 +1,33 @@
+"""Tests on Ray have the mark `ray`, and run in a session of their own; conftest.py loads this.
+
+That session is in a namespace (see ray_cluster.py), and runs no other tests. Each other session
+leaves them out; its test `test_the_tests_on_ray_pass` starts that session.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+import hanging
+import pytest
+from ray_cluster import INSIDE, two_nodes
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    inside = INSIDE in os.environ
+    left_out = {item for item in items if (item.get_closest_marker("ray") is None) == inside}
+    if left_out:
+        config.hook.pytest_deselected(items=[item for item in items if item in left_out])
+        items[:] = [item for item in items if item not in left_out]
+
+
+@pytest.fixture(scope="session", autouse=INSIDE in os.environ)
+def ray_cluster() -> Iterator[Any]:
+    """Ray's `Cluster`: two nodes, to which this process is connected."""
+    with pytest.MonkeyPatch.context() as patch, two_nodes(cpus=2) as cluster:
+        patch.setattr(hanging, "PATIENCE", 70.0)  # a host starts in silence, for up to a minute
+        yield cluster
