@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka redis-server chromium kafka postgres faust lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -30,10 +30,13 @@ help:
 	@echo "make demo    run the examples in docs/examples"
 	@echo "make demo-redis  run the shop as processes over Redis, and kill one of them"
 	@echo "make demo-kafka  run the bank as two workers over Kafka, and kill one of them"
+	@echo "make demo-temporal  run the checkout on two workers of Temporal, and kill one of them"
 	@echo "make test    run the quick tests and the examples of the README"
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
+	@echo "make chaos-temporal  kill two workers of Temporal six times under 24 runs"
+	@echo "make temporal  get Temporal's development server for the tests"
 	@echo "make kafka   get Apache Kafka for the tests, through Maven"
 	@echo "make postgres  install Postgres for the tests, without a running server"
 	@echo "make durations  measure again which tests are quick"
@@ -50,7 +53,7 @@ $(VENV)/bin/python:
 	$(PYTHON) -m venv $(VENV)
 
 $(USER_READY): pyproject.toml | $(VENV)/bin/python
-	$(VENV)/bin/python -m pip install --quiet --editable ".[cli,kafka,redis,topics,yaml]"
+	$(VENV)/bin/python -m pip install --quiet --editable ".[cli,kafka,postgres,redis,temporal,topics,yaml]"
 	@touch $@
 
 # Debian's pip does not know --group; pip learned it in 25.1.
@@ -82,12 +85,16 @@ CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing \
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)
 
-test-all: $(EVERYTHING) redis-server chromium kafka postgres faust
+test-all: $(EVERYTHING) redis-server chromium kafka postgres temporal faust
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
 chaos: $(call groups,test) redis-server
 	EFFACTOR_SCHEDULES=12 pytest tests/remote/test_chaos.py $(PYTEST_ARGS)
+
+# `make test-all` kills twice.
+chaos-temporal: $(call groups,test) postgres temporal
+	EFFACTOR_SCHEDULES=3 pytest tests/durable/test_temporal_kills.py $(PYTEST_ARGS)
 
 # In one process, which writes the file.
 durations: $(call groups,test)
@@ -119,7 +126,7 @@ test-versions: $(VERSIONS:%=.venv-%/pyvenv.cfg)
 
 # `coverage run -m pytest`, not `pytest --cov`: the plugins of pytest may import
 # effactor before a plugin for coverage starts to measure. It takes about twice as long.
-coverage: $(EVERYTHING) redis-server chromium kafka postgres faust
+coverage: $(EVERYTHING) redis-server chromium kafka postgres temporal faust
 	coverage erase
 	coverage run -m $(PYTEST) $(ALL_PATHS) $(PYTEST_ARGS)
 	coverage combine --quiet
@@ -135,6 +142,10 @@ demo-redis: $(USER_READY) redis-server
 
 demo-kafka: $(USER_READY) kafka
 	@python tests/support/kafka_node.py python docs/examples/transfers/demo_kafka.py
+
+demo-temporal: $(USER_READY) postgres temporal
+	@python tests/support/postgres_node.py python tests/support/temporal_node.py \
+		python docs/examples/checkout/demo_temporal.py
 
 # $(call install,PROGRAM,PACKAGE): Debian's package; a program that is there already will do.
 install = command -v $(1) >/dev/null || { \
@@ -152,6 +163,12 @@ postgres:
 		[ "$$(id -u)" = 0 ] || root=sudo; \
 		echo "create_main_cluster = false" | $$root install -D -m 644 /dev/stdin $(NO_CLUSTER) && \
 		{ $(call install,initdb,postgresql); }; status=$$?; $$root rm -f $(NO_CLUSTER); exit $$status; }
+
+# The `temporal` on PATH will do; else conda-forge's; else the one that Temporal's SDK downloads,
+# which is the only way that needs the environment.
+temporal:
+	@$(PYTHON) tests/support/temporal_node.py 2>/dev/null || \
+		{ $(MAKE) $(call groups,test) && $(VENV)/bin/python tests/support/temporal_node.py; }
 
 # Apache Kafka's own jars, which need Java 17 or later. They are in .venv whatever VENV is:
 # tests/support/kafka_node.py looks for them there.
@@ -212,7 +229,7 @@ $(SCRIPTS): | $(call groups,docs)
 docs: $(call groups,test docs) $(SCRIPTS)
 	sphinx-build --jobs auto --nitpicky --fail-on-warning --fresh-env --quiet docs docs/_build/html
 
-bench: $(call groups,test bench) kafka faust $(PEERS)/.group-quixstreams
+bench: $(call groups,test bench) kafka temporal faust $(PEERS)/.group-quixstreams
 	python -m benchmarks
 
 clean:

@@ -63,6 +63,7 @@ pytest_plugins = [
     "kafka_servers",
     "postgres_servers",
     "ray_servers",
+    "temporal_servers",
     "plugin_sessions",
     "pytester",
     "tiers",

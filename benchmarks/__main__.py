@@ -24,6 +24,7 @@ from benchmarks import (
     memory,
     observing,
     on_kafka,
+    on_temporal,
     others,
     processes,
     production,
@@ -58,6 +59,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         processes,
         hosts,
         durable,
+        on_temporal,
         starting,
     )
 }

@@ -103,7 +103,7 @@ async def rows(effort: Effort) -> list[Row]:
         ]
 
 
-async def _timed(
+async def timed(
     repetitions: int,
     operations: int,
     ways: Mapping[str, Callable[[], Awaitable[object]]],
@@ -144,13 +144,13 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 ("one run of 40 steps", 1, 40, 4),
                 ("100 concurrent runs of 3 steps", 100, 3, 40),
             ):
-                ways = {name: partial(_at_once, run, runs, steps) for name, run in sides.items()}
-                trial, _ = await _timed(1, runs * steps, ways, warm_up=runs == 1)
+                ways = {name: partial(at_once, run, runs, steps) for name, run in sides.items()}
+                trial, _ = await timed(1, runs * steps, ways, warm_up=runs == 1)
                 best = min(forms, key=trial.seconds, default=OURS)
                 ways = {OURS: ways[OURS], best: ways[best]}
                 # DBOS takes seconds for 100 runs.
                 repetitions = effort.repetitions if runs == 1 else effort.times(5)
-                clock, processor = await _timed(repetitions, runs * steps, ways, warm_up=False)
+                clock, processor = await timed(repetitions, runs * steps, ways, warm_up=False)
                 used = {name: f"{s * MILLI:.2g} ms" for name, s in processor.medians().items()}
                 detail = f"{used[OURS]} of CPU a step"
                 made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "steps/s", detail))
@@ -161,7 +161,7 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
     return made
 
 
-async def _at_once(run: Callable[[int], Awaitable[int]], runs: int, steps: int) -> None:
+async def at_once(run: Callable[[int], Awaitable[int]], runs: int, steps: int) -> None:
     if await asyncio.gather(*(run(steps) for _ in range(runs))) != [steps] * runs:
         raise AssertionError("a run has a wrong result")
 
@@ -183,7 +183,7 @@ async def _replay(effort: Effort, path: Path) -> Row:
     await _start_waiting(path, runs, steps)
     async with ActorSystem() as system:
         check = Durable(system, path, [approval]).check
-        _, processor = await _timed(effort.repetitions, runs * steps, {OURS: check})
+        _, processor = await timed(effort.repetitions, runs * steps, {OURS: check})
     detail = f"{runs} runs of {steps} steps, read from the file"
     return Row(TOPIC, "replay", 1 / processor.seconds(OURS), "steps/s", detail, 25_000)
 
@@ -238,7 +238,7 @@ async def _messages(effort: Effort, path: Path) -> list[Row]:
             ("ask 100 persistent actors at the same time", 100, effort.times(20)),
         ):
             cards = [await system.spawn(Card, f"card-{actors}-{n}") for n in range(actors)]
-            clock, processor = await _timed(
+            clock, processor = await timed(
                 effort.repetitions, actors * each, {OURS: partial(_charge, cards, each)}
             )
             detail = f"{processor.seconds(OURS) * MILLI:.2g} ms of CPU an ask"

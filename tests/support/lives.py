@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
+from uuid import uuid4
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor.interpreters import Durable, simulate
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
+    from contextlib import AbstractAsyncContextManager
 
 P = ParamSpec("P")
 
@@ -105,6 +108,62 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
         running = asyncio.ensure_future(durable.run(main(), id="r"))
         await asyncio.wait([running], timeout=seconds)
         return SUSPENDED if running.cancel() else running.result()
+
+
+async def until(is_true: Callable[[], Any]) -> None:
+    """Wait for a condition, which may be async."""
+    async with asyncio.timeout(100):
+        while not (await answer if inspect.isawaitable(answer := is_true()) else answer):  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+
+
+@dataclass
+class Engine:
+    """A file or a queue of Temporal, with the id of one run there. It is used in real time."""
+
+    where: Any
+    options: dict[str, Any]
+    id: str = field(default_factory=lambda: uuid4().hex)
+    ended: list[str] = field(default_factory=list[str])  # the ids of runs, for a replay
+
+    def process(self, *programs: Any, **more: Any) -> AbstractAsyncContextManager[Durable]:
+        """A new system that performs the runs."""
+        return process(*programs, path=self.where, **self.options, **more)
+
+    @asynccontextmanager
+    async def outsider(self, *programs: Any) -> AsyncGenerator[Durable]:
+        """A process that performs nothing."""
+        async with ActorSystem("web") as system:
+            yield Durable(system, self.where, programs, **self.options)
+
+    async def waits(self, durable: Durable, what: str) -> None:
+        """Wait until the run waits for *what*."""
+
+        async def is_waiting() -> bool:
+            return any(what in each for each in (await durable.status(self.id)).waits)
+
+        await until(is_waiting)
+
+    async def suspend(self, main: Any, *args: Any, at: str = "signal 'go'") -> None:
+        """Start the run, and shut down when it waits."""
+        async with self.process(main) as durable:
+            await durable.start(main(*args), id=self.id)
+            await self.waits(durable, at)
+
+    async def finish(self, main: Any, *args: Any, signals: str = "") -> Any:
+        """Run it to its end in a new process, which sends it signals of these names."""
+        async with self.process(main) as durable:
+            for name in signals.split():
+                await durable.signal(self.id, name)
+            self.ended.append(self.id)
+            return await ticking(durable.run(main(*args), id=self.id))
+
+
+async def ticking(work: Awaitable[Any]) -> Any:
+    """Wait for what may be silent for longer than `hanging` allows: a timeout of Temporal."""
+    task = asyncio.ensure_future(work)
+    await until(task.done)
+    return task.result()
 
 
 def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:

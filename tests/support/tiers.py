@@ -20,7 +20,14 @@ if TYPE_CHECKING:
 
 DURATIONS: Final = Path(__file__).with_name("durations.txt")
 LIMIT: Final = 0.05
-SERVERS: Final = {"redis_server", "start_redis", "kafka_server", "start_kafka", "postgres_server"}
+SERVERS: Final = {
+    "redis_server",
+    "start_redis",
+    "kafka_server",
+    "start_kafka",
+    "postgres_server",
+    "temporal_server",
+}
 
 
 def key(nodeid: str) -> str:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 from effactor._quoting import class_of, error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._durability import Again
-from effactor.programs._exits import Died, Interrupted, Succeeded
+from effactor.programs._exits import Interrupted, Succeeded
 from effactor_interpreters.durable.machine import Event, Machine
 from effactor_interpreters.durable.performer import LOG, UnknownClassError, error_of
 from effactor_interpreters.runtime.system.operations import log_line
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import Call, Programs
     from effactor_interpreters.fibers.stepping import Request
     from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.storage.values import Values
 
 A = TypeVar("A")
 
@@ -141,10 +142,7 @@ class Driver:
             again = getattr(machine.outcome, "value", None)
             if not isinstance(again, Again):
                 return await self._end(machine)
-            try:
-                call = self._programs.call_of("Again", again.program, self._system.world.identity())
-            except (TypeError, ValueError) as error:
-                raise RunStuck(self._run, str(error)) from None
+            call = self._programs.again(self._run, again, self._system.world.identity())
             writing = partial(self._journal.again, self._run, call, machine.unread())
             events, is_resumed = await self._stored(writing), False
 
@@ -237,21 +235,12 @@ class Driver:
             machine.feed(event)
 
     async def _end(self, machine: Machine) -> str:
-        values, run = self._programs.values, quoted(self._run)
-        assert machine.outcome is not None
-        body = values.dumps_exit(machine.outcome)
-        outcome = values.loads_exit(body)  # a result that cannot be stored is a defect by now
-        state = {Succeeded: "succeeded", Interrupted: "cancelled"}.get(class_of(outcome), "failed")
-        error = error_of(outcome)
-        reason = error_text(error) if state == "failed" else ""
-        end = Event(self._journal.now(), "end", state, reason, body)
+        end, defect = ending(self._programs.values, machine, self._journal.now())
         last = await self._stored(partial(self._journal.end, self._run, machine.position, end))
-        if state == "failed" and not self.waiters:
-            raised = error if isinstance(outcome, Died) else None
-            LOG.error("the run %s has failed: %s", run, reason, exc_info=raised)
-        if unread := [event.what for event in machine.unread() + last if event.kind == "signal"]:
-            LOG.warning("the run %s has ended without receiving %s", run, quoted(unread))
-        return body
+        if end.key == "failed" and not self.waiters:
+            LOG.error("the run %s has failed: %s", quoted(self._run), end.what, exc_info=defect)
+        report_unread(self._run, machine.unread() + last)
+        return end.body
 
     async def _stored(self, transaction: Callable[[], Awaitable[A]]) -> A:
         """Try until the store works. Who waits for the run gets the error, and may wait again."""
@@ -265,3 +254,19 @@ class Driver:
                 is_first = False
                 self._tell(error)
             await asyncio.sleep(PAUSE)
+
+
+def ending(values: Values, machine: Machine, now: float) -> tuple[Event, BaseException | None]:
+    """Return the last event of a run whose program has ended, and its defect if it has one."""
+    assert machine.outcome is not None
+    body = values.dumps_exit(machine.outcome)
+    outcome = values.loads_exit(body)  # a result that cannot be stored is a defect by now
+    state = {Succeeded: "succeeded", Interrupted: "cancelled"}.get(class_of(outcome), "failed")
+    reason = error_text(error_of(outcome)) if state == "failed" else ""
+    return Event(now, "end", state, reason, body), getattr(outcome, "defect", None)
+
+
+def report_unread(run: str, events: list[Event]) -> None:
+    """Warn of the signals that an ended run has not received."""
+    if unread := [event.what for event in events if event.kind == "signal"]:
+        LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(unread))

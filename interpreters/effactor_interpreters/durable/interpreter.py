@@ -11,7 +11,7 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, final, get_args
 
-from effactor._arguments import check_choice, check_type, number
+from effactor._arguments import check_choice, check_type, imported, number
 from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.programs._exits import Exit, Interrupted
@@ -30,10 +30,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
     from os import PathLike
 
+    from temporalio.client import Client
+
     from effactor.programs._durability import Again
     from effactor.programs._program import Program
     from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.durable.programs import Call
+    from effactor_interpreters.durable.temporal import Temporal
     from effactor_interpreters.runtime.virtual.registry import Actors
     from effactor_interpreters.runtime.world import Store
 
@@ -59,9 +62,14 @@ class Durable:
     the runs: steps in flight are cancelled, and no finaliser runs. `status`, `runs`, `signal`,
     `cancel`, `check` and `prune` also work without entering, from any process.
 
+    On Temporal (extra `temporal`), entering starts a worker, and any number of processes may enter.
+    The guide has a table of what differs there.
+
     Args:
         system: The actor system that performs the steps.
-        where: The SQLite file; it is created if it does not exist. In a simulation it is in memory.
+        where: The SQLite file, which is created if it does not exist; or
+            `"temporal://host:7233/namespace/queue"`; or a connected client of `temporalio`, for TLS
+            and keys. In a simulation each of them stands for a file in memory.
         programs: The functions with `@program` that may run. A run stores the name of its function.
         actors: The virtual actors that the programs reach, as for `VirtualActorRegistry`.
         handlers: A function for each class of effect that the programs leave unhandled. It may be
@@ -69,22 +77,25 @@ class Durable:
         shared: Objects that cannot be stored, such as clients, by name. In arguments and results
             of programs and steps, only their name is stored.
         store: The file of persistent actors, or a `postgresql://` URL; by default the system's
-            store, or else *where*.
+            store, or else the file *where*.
+        queue: The task queue, if *where* is a client.
 
     Raises:
-        StoreFailed: If the file is not one of effactor, has a newer format, or stays locked.
+        StoreFailed: If the file is not one of effactor, has a newer format, or stays locked; if
+            Temporal does not answer, or lacks the namespace.
     """
 
     def __init__(
         self,
         system: ActorSystem,
-        where: str | PathLike[str],
+        where: str | PathLike[str] | Client,
         programs: Iterable[Callable[..., Program[Any, Any, Any]]],
         *,
         actors: Actors = (),
         handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
         shared: Mapping[str, object] | None = None,
         store: str | PathLike[str] | None = None,
+        queue: str | None = None,
     ) -> None:
         check_type("Durable", "system", system, ActorSystem, "an ActorSystem")
         self._system = inner = system_of(system)
@@ -92,20 +103,34 @@ class Durable:
         self._values = Values(inner.renames, shared or {})
         self._programs = Programs("Durable", programs, self._values)
         performer = Performer(system, {} if handlers is None else handlers, self._values)
-        self._database = inner.database("Durable", "where", where)
+        self._temporal: Temporal | None = None
+        path: Any = where  # without temporalio, no class tells a client from a path
+        is_url = isinstance(where, str) and where.lower().startswith("temporal:")
+        if not (is_url or hasattr(where, "workflow_service")):
+            check_type("Durable", "queue", queue, type(None), "None without a client of Temporal")
+        elif hasattr(inner.world, "databases"):  # a simulation reaches no server
+            path = "temporal.db"
+        else:
+            imported("Durable on Temporal", "temporalio", "temporalio", "temporal")
+            from effactor_interpreters.durable import temporal
+
+            self._temporal = temporal.Temporal(where, queue, inner, self._programs, performer)
+        if self._temporal is None:
+            self._database = inner.database("Durable", "where", path)
+            self._journal = Journal(self._database, inner.world.now)
+            self._parts = Parts(inner, self._journal, self._programs, performer)
+        self._runs = self._temporal or self._journal
         self._given = None if store is None else inner.store_at("Durable", store)
         register(system, "Durable", actors)
-        self._journal = Journal(self._database, inner.world.now)
-        self._parts = Parts(inner, self._journal, self._programs, performer)
         self._context = copy_context()  # runs do not inherit the variables of who starts them
         self._drivers: dict[str, Driver] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._exits: AsyncExitStack | None = None  # while it is entered
 
     @property
-    def _store(self) -> Store:
+    def _store(self) -> Store | None:
         # Not fixed in the constructor: a second `Durable` would move the actors of an open one.
-        return self._given or self._system.store or self._database
+        return self._given or self._system.store or (None if self._temporal else self._database)
 
     # ------------------------------------------------------------ runs
 
@@ -136,6 +161,9 @@ class Durable:
 
     async def _exit_of(self, program: object, run: str) -> Exit[Any, Any]:
         driver = await self._start("run", program, run)
+        if driver is None:
+            assert self._temporal is not None
+            return self._values.loads_exit(await self._temporal.result(run, self._working))
         while driver.result is None:
             await driver.changed()
         if isinstance(driver.result, BaseException):
@@ -146,7 +174,7 @@ class Durable:
         """Start a run unless this id has one, and return when it is stored. See `run`."""
         await self._start("start", program, id)
 
-    async def _start(self, where: str, program: object, run: str) -> Driver:
+    async def _start(self, where: str, program: object, run: str) -> Driver | None:
         _check_id(where, run)
         call = self._programs.call_of(where, program, self._system.world.identity())
         if self._exits is None or self._system.closing:
@@ -154,21 +182,25 @@ class Durable:
                 f'{where}: this Durable is not open; call it inside of "async with '
                 'ActorSystem() as system, Durable(system, ...) as durable"'
             )
-        driver = self._driver(run, call)
-        while driver.call is None:
-            if isinstance(driver.result, BaseException):
-                raise driver.result
-            await driver.changed()
-        if driver.call[1] != call.digest:
+        if self._temporal is not None:
+            driver, (text, digest) = None, await self._temporal.start(run, call)
+        else:
+            driver = self._driver(run, call)
+            while driver.call is None:
+                if isinstance(driver.result, BaseException):
+                    raise driver.result
+                await driver.changed()
+            text, digest = driver.call
+        if digest != call.digest:
             raise ValueError(
-                f"{where}: the id {quoted(run)} belongs to {driver.call[0]}, not to {call.text}; "
+                f"{where}: the id {quoted(run)} belongs to {text}, not to {call.text}; "
                 "use another id"
             )
         return driver
 
     async def status(self, id: str) -> RunStatus:  # noqa: A002
         """Return the state of a run, and what it waits for; `LookupError` for an unknown id."""
-        status = await self._journal.status(_check_id("status", id))
+        status = await self._runs.status(_check_id("status", id))
         driver = self._drivers.get(id)
         if driver is None or driver.machine is None:
             return status
@@ -178,7 +210,7 @@ class Durable:
         """Return the status of all runs, or of those in a state such as "stuck"; oldest first."""
         if state is not None:
             check_choice("runs", "state", state, get_args(State))
-        return await self._journal.statuses(state)
+        return await self._runs.statuses(state)
 
     async def signal(self, id: str, name: str, value: object = None) -> None:  # noqa: A002
         """Store a signal for a run. It waits there for its `free_signal`.
@@ -206,13 +238,13 @@ class Durable:
             LookupError: If there is no run of this id.
         """
         cancelled = self._values.dumps_exit(Interrupted())
-        if force and await self._journal.abandon(_check_id("cancel", id), cancelled):
+        if force and await self._runs.abandon(_check_id("cancel", id), cancelled):
             return True
         return await self._send(id, "cancel")
 
     async def _send(self, run: str, kind: str, name: str = "", body: str = "") -> bool:
-        is_stored = await self._journal.send(_check_id(kind, run), kind, name, body)
-        if is_stored and self._database.owner is not None:
+        is_stored = await self._runs.send(_check_id(kind, run), kind, name, body)
+        if is_stored and not self._temporal and self._database.owner is not None:
             self._database.owner(run)
         return is_stored
 
@@ -222,6 +254,8 @@ class Durable:
         Returns:
             The error of each run that would be stuck, by its id; empty if all go on.
         """
+        if self._temporal is not None:
+            return await self._temporal.check()
         stuck: dict[str, RunStuck] = {}
         for run, _ in await self._journal.unfinished():
             events = await self._journal.events(run)
@@ -245,7 +279,7 @@ class Durable:
             The number of deleted runs.
         """
         age = older_than.total_seconds() if isinstance(older_than, timedelta) else older_than
-        return await self._journal.prune(number("prune", "older_than", age), self._store)
+        return await self._runs.prune(number("prune", "older_than", age), self._store)
 
     # ------------------------------------------------------------ the owner
 
@@ -255,11 +289,18 @@ class Durable:
             raise RuntimeError("Durable: it is open already; enter it once")
         self._system.bind()
         await self._suspend()  # what remains if leaving was cancelled
-        await self._store.start()
+        if (store := self._store) is not None:
+            await store.start()
         async with AsyncExitStack() as exits:
-            await self._lock(exits)
+            if self._temporal is None:
+                await self._lock(exits)
             exits.callback(setattr, self._system, "store", self._system.store)
             self._system.store = self._store
+            if self._temporal is not None:
+                self._working = self._spawn(self._temporal.work(await self._temporal.worker()))
+                await asyncio.sleep(0)  # a worker that has not begun cannot be shut down
+                self._exits = exits.pop_all()
+                return self
             [(seen,)] = await self._journal.read("SELECT coalesce(max(n), 0) FROM inbox")
             runs = await self._journal.unfinished()
             self._exits = exits.pop_all()
@@ -288,6 +329,8 @@ class Durable:
         assert exits is not None
         async with exits:
             await self._suspend()
+            if self._temporal is not None:
+                return
             if kind is None:  # an error, such as `sys.exit` in a step, counts as a crash
                 with suppress(StoreFailed):
                     await self._journal.suspend()

@@ -221,7 +221,7 @@ class Journal:
             'the ids with "effactor runs list"'
         )
 
-    async def prune(self, seconds: float, store: Store) -> int:
+    async def prune(self, seconds: float, store: Store | None) -> int:
         """Delete old ended runs, and old replies in *store*; return the number of runs."""
         before, count = self.now() - seconds, 0
 
@@ -239,7 +239,7 @@ class Journal:
         sql = f"SELECT min(at) FROM runs JOIN events ON run = id AND n = 0 WHERE {_UNFINISHED}"
         [(oldest,)] = await self.read(sql)
         until = before if oldest is None else min(before, math.nextafter(oldest, -math.inf))
-        while await store.prune(until):
+        while store is not None and await store.prune(until):
             pass
         return count
 

@@ -69,7 +69,7 @@ def _arguments(call: Any) -> object:
 
 
 # For each kind of step: its name, given the function that names classes; and its arguments.
-_STEPS: Final[dict[type[Any], Callable[[Any, Callable[[Any], str]], tuple[str, object]]]] = {
+STEPS: Final[dict[type[Any], Callable[[Any, Callable[[Any], str]], tuple[str, object]]]] = {
     Ask: lambda op, name: (f"ask {op.ref.path} {name(type(op.message))}", op.message),
     Tell: lambda op, name: (f"tell {op.ref.path} {name(type(op.message))}", op.message),
     AskEphemeral: lambda op, _: (f"ask a new {_name(op.actor)}", op.message),
@@ -205,8 +205,8 @@ class Machine(Contents):
     def _admit(self, request: Request) -> None:
         operation = request.operation
         kind = class_of(operation)
-        if kind in _STEPS:
-            name, arguments = _STEPS[kind](operation, self._values.name)
+        if kind in STEPS:
+            name, arguments = STEPS[kind](operation, self._values.name)
             self.new[self._keep(f"{name} {self._values.digest(arguments)}", request)] = request
         elif kind is environment.Sleep:
             key = self._keep(f"timer {float(operation.seconds)} s @{self.position}", request)
@@ -250,7 +250,7 @@ class Machine(Contents):
 
     def _withdraw(self, name: str, key: str) -> None:
         was_new = key in self.new
-        if type(self._forget(name, key).operation) in _STEPS and not was_new:
+        if type(self._forget(name, key).operation) in STEPS and not was_new:
             self.withdrawn.append(key)
 
     def _forget(self, name: str, key: str) -> Request:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterable
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
-from effactor._quoting import quoted
+from effactor._quoting import class_of, quoted
+from effactor._type_hints import module_of
+from effactor.errors import RunStuck
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program
 
@@ -16,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.coordination._handle import Handle
+    from effactor.programs._durability import Again
     from effactor.programs._program import Program
     from effactor_interpreters.storage.values import Values
 
@@ -70,6 +74,25 @@ class Programs:
         texts = [*map(quoted, args), *(f"{key}={quoted(it)}" for key, it in kwargs.items())]
         stored = self.values.dumps([seed, list(args), kwargs])
         return Call(name, f"{name}({', '.join(texts)})", digest([name, said]), stored)
+
+    def again(self, run: str, again: Again, seed: str) -> Call:
+        """Encode the call with which a run goes on, or raise `RunStuck`."""
+        try:
+            return self.call_of("Again", again.program, seed)
+        except (TypeError, ValueError) as error:
+            raise RunStuck(run, str(error)) from None
+
+    def modules(self) -> dict[str, dict[str, Any]]:
+        """Return the globals of the modules of the programs, and of those that these import."""
+        found: dict[str, dict[str, Any]] = {}
+        bodies = [body for body, _ in self._known.values()]
+        while bodies:
+            function = inspect.unwrap(bodies.pop().function)
+            if (name := module_of(function)) not in found:
+                found[name] = function.__globals__
+                inner = (vars(it) for it in found[name].values() if class_of(it) is FunctionType)
+                bodies += filter(None, (it.get("__effactor_program__") for it in inner))
+        return found
 
     def decode(self, name: str, stored: str) -> tuple[str, Program[Any, Any, Any]]:
         """Return the seed and the program of a stored call."""

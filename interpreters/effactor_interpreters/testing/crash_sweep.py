@@ -24,6 +24,7 @@ import re
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
+from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -32,13 +33,14 @@ from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, waiting_time
 from effactor._quoting import quoted
-from effactor.errors import BadToken
+from effactor.errors import BadToken, Unencodable
 from effactor.programs._exits import Died
 from effactor.programs._names import shown
 from effactor.programs._program import Block, Program
 from effactor.programs._structure import is_program
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.durable.travel import Travel
 from effactor_interpreters.fibers.stepping import _Stepper
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
@@ -70,7 +72,11 @@ class _Crash(BaseException):
 
 
 class _Verdict(Verdict):
-    __repr__ = Verdict.__str__  # of `assert verdict.ok`, pytest shows its beginning and its end
+    @override
+    def __str__(self) -> str:
+        return "\n".join([super().__str__(), *(f"not on Temporal: {it}" for it in self.left_out)])
+
+    __repr__ = __str__  # of `assert verdict.ok`, pytest shows its beginning and its end
 
 
 class _Life(SimulatedWorld):
@@ -104,12 +110,17 @@ class _Life(SimulatedWorld):
 
         return copy_context().run(run_in, self, scenario, max_steps)
 
-    def watch(self, durable: Durable) -> None:
-        """Record the steps that *durable* begins."""
+    def watch(self, durable: Durable, local: dict[str, Unencodable]) -> None:
+        """Record the steps that *durable* begins, and in *local* those that cannot travel."""
+        travel = Travel(durable._programs)
 
         def perform(key: str, step: Any, real: Any = durable._parts.performer.perform) -> Any:
             text = self.steps_begun[key.split("/", 2)[2]] = shown(step)
             self.note("io", "/run", "/run", text)
+            try:
+                travel.dumps(step)
+            except Unencodable as error:
+                local.setdefault(error.reason, Unencodable(text, error.reason))
             return real(key, step)
 
         self.durable, vars(durable._parts.performer)["perform"] = durable, perform
@@ -170,6 +181,7 @@ def crash_sweep(
     setup: Callable[[], object] | None = None,
     on_start: Callable[[ActorSystem], object] | None = None,
     max_downtime: float = math.inf,
+    temporal: bool = False,
     seed: int = 0,
     max_steps: int = MAX_STEPS,
     token: str | None = None,
@@ -204,6 +216,8 @@ def crash_sweep(
         on_start: Is called with the system of each process, before the run starts or resumes. It
             may be async, and spawns plain actors.
         max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
+        temporal: Whether the sweep fails for a step that cannot travel to a worker of Temporal,
+            such as the call of a lambda. Otherwise the verdict only names it, in `left_out`.
         seed: Chooses the order of concurrent steps, and random numbers.
         max_steps: Number of simulated events after which a process counts as a livelock.
         token: `Failure.token` of a sweep: only this crash is tried, with its seed and downtime.
@@ -231,6 +245,7 @@ def crash_sweep(
     if not all(type(each) is tuple and len(each) == 2 for each in pairs):  # noqa: PLR2004
         raise TypeError(f"{SWEEP}: signals must be a dict, or a list of pairs, got {signals!r}")
     known: list[Any] = list(programs)
+    local: dict[str, Unencodable] = {}
     if issubclass(type(program), Block):  # the call knows the body of its function
         known.append(SimpleNamespace(__effactor_program__=cast("Any", program).function))
 
@@ -239,7 +254,7 @@ def crash_sweep(
             await _call(setup, system, system)
         durable = Durable(system, "sim.db", known, actors=actors, handlers=handlers, shared=shared)
         durable._programs.call_of(SWEEP, program, "")
-        life.watch(durable)
+        life.watch(durable, local)
         await _call(on_start, system, system)
         [(sent,)] = await durable._journal.read("SELECT coalesce(max(seq), 0) FROM sqlite_sequence")
         async with durable:
@@ -249,6 +264,8 @@ def crash_sweep(
                     await durable.signal(_RUN, name, value)
             outcome = await durable._exit_of(program, _RUN)
             life.is_checked, life.ending = True, f"the run ended with {quoted(outcome)}"
+            if temporal and local:
+                raise next(iter(local.values()))
             if check is None and isinstance(outcome, Died):
                 raise outcome.defect
             if not (answer := await _call(checker, outcome, system)) and answer is not None:
@@ -281,7 +298,8 @@ def crash_sweep(
             elif token is None and not downtime and (left := last.timers_left):
                 longer = sorted({int(max(0, round(it, 2))) + 1 for it in (min(left), max(left))})
                 todo += [(crash, each) for each in longer[::-1] if each <= max_downtime]
-    return _Verdict(True, runs, token is None, None, None, strategy=SWEEP, seed=seed)
+    verdict = _Verdict(True, runs, token is None, None, None, strategy=SWEEP, seed=seed)
+    return replace(verdict, left_out=tuple(map(str, local.values())))
 
 
 def _out_of_fuel(world: SimulatedWorld, stepper: _Stepper, fiber: Any) -> bool:

@@ -1,0 +1,383 @@
+"""The nine promises as one suite for SQLite and Temporal, in real time.
+
+`test_promises.py` has what needs virtual time. On Temporal each test also runs with a worker that
+forgets the run after each task, and the history of the run goes through the `Replayer`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, slow, ticking, until
+from temporal_servers import connected, replay
+
+from effactor import (
+    Actor,
+    ActorSystem,
+    Died,
+    Do,
+    Effect,
+    Program,
+    SendOptions,
+    free_ask,
+    free_call,
+    free_join,
+    free_log,
+    free_lookup,
+    free_now,
+    free_random,
+    free_signal,
+    free_sleep,
+    free_stop,
+    free_tell,
+    free_uuid,
+    gather,
+    perform,
+    program,
+    pure,
+    race,
+    virtual,
+    zip_,
+)
+from effactor.coordination import Queue
+from effactor.errors import RunCancelled, RunStuck, RunSuspended, Unencodable
+from effactor.interpreters import Durable
+from effactor.programs import Again, step_key
+from effactor.topics import free_publish, topic
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+    from pathlib import Path
+
+BOOK = virtual(Book, "b")
+NEWS = topic("news", str)
+SEEN: list[Any] = []
+
+
+@pytest.fixture(
+    params=[
+        "sqlite",
+        *(pytest.param(it, marks=pytest.mark.slow) for it in ("temporal", "uncached")),
+    ]
+)
+def url(request: pytest.FixtureRequest) -> str:
+    is_file = request.param == "sqlite"
+    return (
+        "" if is_file else f"{request.param} {request.getfixturevalue('temporal_server').new_url()}"
+    )
+
+
+@pytest.fixture
+async def engine(url: str, tmp_path: Path) -> AsyncIterator[Engine]:
+    SEEN.clear()
+    kind, _, url = url.partition(" ")
+    if not kind:
+        yield Engine(tmp_path / "shop.db", {})
+        return
+    made = Engine(url, {"store": tmp_path / "shop.db"})
+    if kind == "uncached":
+        made.where = await connected(url, max_cached_workflows=0)
+        made.options["queue"] = url.rpartition("/")[2]
+    yield made
+    programs = [it for it in globals().values() if hasattr(it, "__effactor_program__")]
+    await replay(url, made.ended, [*programs, version("a", "b")], shared={"bank": Bank()})
+
+
+async def note_key(hangs_at: int) -> int:
+    SEEN.append(step_key())
+    await asyncio.sleep(DAY if len(SEEN) == hangs_at else 0)
+    return len(SEEN)
+
+
+@program
+def twice() -> Do[Any]:
+    return (yield from free_call(note_key, 2)), (yield from free_call(note_key, 2))
+
+
+async def test_a_stored_step_stays_and_one_in_flight_is_repeated_with_its_key(
+    engine: Engine,
+) -> None:
+    async with engine.process(twice) as durable:
+        running = asyncio.ensure_future(durable.run(twice(), id=engine.id))
+        await until(lambda: len(SEEN) == 2)
+    with pytest.raises(RunSuspended):
+        await running
+    assert await engine.finish(twice) == (1, 3)
+    assert await engine.finish(twice) == (1, 3)  # an ended run returns its stored result
+    assert SEEN[0] != SEEN[1] == SEEN[2]
+
+
+class Relay(Actor[str]):
+    """Its first reply is lost, after the persistent actor has changed."""
+
+    async def on_receive(self, message: str) -> None:
+        await self.context.system.ask(BOOK, Note(message), options=SendOptions(id=step_key()))
+        await note_key(1)
+
+
+@program
+def noting() -> Do[Any, Any]:
+    yield from free_tell(BOOK, Note("told"))
+    yield from free_ask(Relay, "once")
+    return (yield from free_ask(BOOK, Read()))
+
+
+async def test_a_persistent_actor_changes_once_for_a_repeated_step(engine: Engine) -> None:
+    async with engine.process(noting) as durable:
+        await durable.start(noting(), id=engine.id)
+        await until(lambda: SEEN)
+    assert await engine.finish(noting) == ["told", "once"]
+    assert len(SEEN) == 2
+
+
+@program
+def decide() -> Do[Any, Any]:
+    jobs = Queue[str]()
+    yield from gather([free_call(slow, x, s).bind(jobs.put) for x, s in (("a", 0.1), ("b", 0))])
+    order = yield from gather([jobs.get(), jobs.get()])
+    winner = yield from race(free_call(slow, "x", 0), free_call(slow, "y", 0))
+    drawn = yield from zip_(free_now(), free_random(), free_uuid())
+    SEEN.append((order, winner, drawn))
+    yield from free_log("warning", "decided")
+    yield from free_signal("go")
+
+
+async def test_a_replay_decides_as_the_run_did_and_is_silent(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    await engine.suspend(decide)
+    await engine.finish(decide, signals="go")
+    assert SEEN[1:]
+    assert all(each == SEEN[0] for each in SEEN)
+    assert caplog.messages.count("decided") == 1
+
+
+@program
+def timers(stored: bool) -> Do[Any, Any]:
+    yield from free_signal("start")
+    first = race(*(free_sleep(n / 10).then(pure(n)) for n in (12, 11, 13)))
+    both: Program[Any] = race(first, free_signal("go"))
+    return (yield from both if stored else first)
+
+
+@pytest.mark.parametrize("has_signal", [False, True])
+async def test_overdue_timers_fire_in_order_and_lose_to_an_earlier_signal(
+    engine: Engine, has_signal: bool
+) -> None:
+    async with engine.process(timers) as durable:
+        await durable.start(timers(has_signal), id=engine.id)
+        began = asyncio.get_running_loop().time()
+        await durable.signal(engine.id, "start")
+        await until(partial(has_timers, durable, engine.id))
+    if has_signal:
+        async with engine.outsider() as other:
+            with suppress(LookupError):  # on a slow machine the run has ended
+                await other.signal(engine.id, "go", "in time")
+    is_early = asyncio.get_running_loop().time() - began < 1
+    await asyncio.sleep(1.4)  # the downtime
+    expected = ["in time"] if is_early else ["in time", 11]
+    assert await engine.finish(timers, has_signal) in (expected if has_signal else [11])
+
+
+async def has_timers(durable: Durable, run: str) -> bool:
+    return (status := await durable.status(run)).state != "running" or "timer" in str(status.waits)
+
+
+async def charge() -> None:
+    try:
+        await note_key(1)
+    finally:
+        await asyncio.sleep(0.2)
+        SEEN.append("charge has ended")
+
+
+@program
+def losing() -> Do[Any, Any]:
+    refund = free_call(note_key, 0)
+    yield from race(free_call(charge).on_interrupt(refund), free_signal("go"))
+
+
+async def test_a_loser_is_withdrawn_before_its_finaliser_starts(engine: Engine) -> None:
+    async with engine.process(losing) as durable:
+        await durable.start(losing(), id=engine.id)
+        await until(lambda: SEEN)
+        await durable.signal(engine.id, "go")
+        await ticking(durable.run(losing(), id=engine.id))
+    assert SEEN[1] == "charge has ended"
+    assert "call note_key" in SEEN[2]
+
+
+@program
+def holding() -> Do[None, Any]:
+    undo = free_call(note_key, 0).then(free_signal("undone")).then(free_call(note_key, 0))
+    yield from free_signal("go").ensure(undo)
+
+
+async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps(engine: Engine) -> None:
+    await engine.suspend(holding)
+    async with engine.outsider() as other:
+        assert SEEN == []
+        assert await other.cancel(engine.id, force=True)  # it is not stuck
+        await engine.suspend(holding, at="signal 'undone'")
+        assert len(SEEN) == 1
+        with pytest.raises(RunCancelled):
+            await engine.finish(holding, signals="undone")
+        assert len(SEEN) == 2
+        assert (await other.status(engine.id)).state == "cancelled"
+        assert not await other.cancel(engine.id)
+        with pytest.raises(LookupError, match="has ended"):
+            await other.signal(engine.id, "go")
+
+
+@program
+def collect(so_far: list[Any]) -> Do[Any]:
+    value = yield from free_signal("add")
+    return so_far if value is None else Again(collect([*so_far, value]))
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_signals_wait_in_order_and_again_carries_them_over(
+    engine: Engine, is_cancelled: bool
+) -> None:
+    await engine.suspend(collect, [], at="signal 'add'")
+    async with engine.outsider() as other:
+        for value in 1, (2,), "é":
+            await other.signal(engine.id, "add", value)
+        await (other.cancel(engine.id) if is_cancelled else other.signal(engine.id, "add"))
+    if is_cancelled:
+        with pytest.raises(RunCancelled):
+            await engine.finish(collect, [])
+    else:
+        assert await engine.finish(collect, []) == [1, (2,), "é"]
+
+
+def version(*steps: str) -> Any:
+    @program
+    def changed() -> Do[Any, Any]:
+        said = yield from gather([free_call(slow, each, 0) for each in steps])
+        yield from free_signal("go")
+        return said
+
+    return changed
+
+
+async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engine) -> None:
+    await engine.suspend(version("a", "b"))
+    async with engine.process(new := version("a", "c")) as durable:
+        await until(durable.check)  # Temporal lists a run a moment after its start
+        assert "restore the code" in str((await durable.check())[engine.id])
+        with pytest.raises(RunStuck, match=r"call slow.*restore the code"):
+            await ticking(durable.run(new(), id=engine.id))
+        status = await durable.status(engine.id)
+        assert (status.state, "restore the code" in status.reason) == ("stuck", True)
+    async with engine.outsider(swapped := version("b", "a")) as other:
+        assert await other.check() == {}
+    assert await engine.finish(swapped, signals="go") == ["b", "a"]
+
+
+async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
+    await engine.suspend(holding)
+    async with engine.process(twice) as durable:
+        await durable.signal(engine.id, "go")
+        await until(partial(durable.runs, "stuck"))
+        assert "holding is not among the programs" in (await durable.status(engine.id)).reason
+        assert await durable.cancel(engine.id, force=True)
+    with pytest.raises(RunCancelled):
+        await engine.finish(holding)
+    assert SEEN == []
+
+
+def make(what: str) -> Any:
+    return {"object": object(), "long": "x" * 2**20, "escaped": 'é"' * (2**18 - 99)}[what]
+
+
+@program
+def making() -> Do[Any]:
+    made = yield from gather([free_call(make, each).exit() for each in ("object", "long")])
+    text = yield from free_call(make, "escaped")  # almost 1 MiB, and 2.5 MiB if escaped again
+    return made, len((yield from free_call(slow, text, 0)))
+
+
+async def test_a_value_that_cannot_be_stored_is_a_defect_of_its_step(engine: Engine) -> None:
+    made, length = await engine.finish(making)
+    assert [(type(it), type(it.defect)) for it in made] == [(Died, Unencodable)] * 2
+    assert length > 500_000
+
+
+@program
+def failing(how: str) -> Do[Any, Any]:
+    yield from free_ask(BOOK, Knock()) if how == "failure" else pure(0).map(lambda n: 1 / n)
+
+
+async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Engine) -> None:
+    async with engine.process(failing) as durable:
+        for how, error in ("failure", BusyError), ("defect", ZeroDivisionError):
+            with pytest.raises(error):
+                await durable.run(failing(how), id=engine.id + how)
+            status = await durable.status(engine.id + how)
+            assert (status.state, status.program) == ("failed", f"failing({how!r})")
+            assert error.__name__ in status.reason
+        with pytest.raises(ValueError, match=r"belongs to failing\('defect'\), not to"):
+            await durable.start(failing("other"), id=f"{engine.id}defect")
+        with pytest.raises(LookupError, match="has no run with the id"):
+            await durable.status(engine.id)
+
+
+@dataclass(frozen=True)
+class Quote(Effect[str]):
+    item: str
+
+
+class Echo(Actor[str]):
+    def on_receive(self, message: str) -> str:
+        return message
+
+
+class Bank:
+    def pay(self, cents: int, *, fee: int) -> int:
+        return cents + fee
+
+
+@program
+def everything(bank: Bank) -> Do[Any, Any, Any]:
+    ref = yield from free_lookup("/echo")
+    said = yield from zip_(
+        free_ask(ref, "a"),
+        free_ask(Echo, "b"),
+        perform(Quote("c")),
+        free_call(partial(bank.pay, fee=1), 2),
+    )
+    yield from free_publish(NEWS, "d").then(free_stop(ref)).then(free_join(ref))
+    return said
+
+
+async def test_each_kind_of_step_is_performed(engine: Engine) -> None:
+    more: Any = {"handlers": {Quote: attrgetter("item")}, "shared": {"bank": (bank := Bank())}}
+    async with ActorSystem() as system:
+        echo, heard = await system.spawn(Echo, "echo"), system.messages(NEWS)
+        async with Durable(system, engine.where, [everything], **engine.options, **more) as durable:
+            assert await durable.run(everything(bank), id=engine.id) == ("a", "b", "c", 3)
+        engine.ended.append(engine.id)
+        async for message in heard:
+            assert (message, echo.is_alive) == ("d", False)
+            break
+
+
+@program
+def noted(text: str) -> Do[Any, Any]:
+    return (yield from free_ask(BOOK, Note(text), options=SendOptions(id=text)))
+
+
+async def test_prune_deletes_old_runs_and_replies(engine: Engine) -> None:
+    async with engine.process(noted) as durable:
+        assert await durable.run(noted("a"), id=engine.id) == 1
+        await until(partial(durable.runs, "succeeded"))
+        assert await durable.prune(DAY) == 0
+        await until(partial(durable.prune, 0))
+        assert await durable.run(noted("a"), id=f"{engine.id} again") == 2

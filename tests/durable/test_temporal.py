@@ -1,0 +1,237 @@
+"""What is special on Temporal: its tools, its limits, and a server that is not there."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import subprocess
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import DAY, Book, Engine, Read, as_main, process, simulated, slow, ticking, until
+from temporal_servers import connected
+from temporalio.client import WorkflowExecutionStatus
+
+from effactor import (
+    ActorSystem,
+    Do,
+    fail,
+    free_ask,
+    free_call,
+    free_signal,
+    free_sleep,
+    gather,
+    program,
+    virtual,
+)
+from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
+from effactor.interpreters import Durable, crash_sweep
+from effactor.programs import Again
+from effactor_interpreters.durable import workflow
+
+if TYPE_CHECKING:
+    from temporal_node import TemporalNode
+
+
+@pytest.fixture
+def engine(temporal_server: TemporalNode) -> Engine:
+    return Engine(temporal_server.new_url(), {})
+
+
+async def events_of(engine: Engine) -> list[Any]:
+    handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+    return list((await handle.fetch_history()).events)
+
+
+def test_the_server_listens_on_loopback_only(temporal_server: TemporalNode) -> None:
+    pid = temporal_server.process.pid
+    own = {str(each.readlink()) for each in Path(f"/proc/{pid}/fd").iterdir() if each.exists()}
+    tables = (each.read_text().splitlines() for each in Path("/proc/net").glob("tcp*"))
+    rows = [line.split() for table in tables for line in table]
+    listeners = [row[1] for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in own]
+    assert {each.partition(":")[0] for each in listeners} == {"0100007F"}
+
+
+@program
+def order(text: str) -> Do[Any, Any]:
+    yield from free_call(slow, text, 0).then(free_sleep(0.01))
+    answer = yield from free_signal("ok")
+    return answer or (yield from fail("refused"))
+
+
+@pytest.mark.parametrize("end", ["COMPLETED", "FAILED", "CANCELED"])
+async def test_temporals_own_tools_show_and_steer_a_run(engine: Engine, end: str) -> None:
+    handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+    async with engine.process(order) as durable:
+        await durable.start(order("tea"), id=engine.id)
+        await engine.waits(durable, "signal 'ok'")
+        arguments = [7] if end == "COMPLETED" else []
+        await (handle.cancel() if end == "CANCELED" else handle.signal("ok", args=arguments))
+        results: Any = await asyncio.gather(
+            durable.run(order("tea"), id=engine.id), return_exceptions=True
+        )
+    assert (results[0] == 7) == (end == "COMPLETED")
+    found, events = await handle.describe(), await events_of(engine)
+    assert (found.workflow_type, found.status) == ("order", WorkflowExecutionStatus[end])
+    [step] = [it for it in events if it.HasField("activity_task_scheduled_event_attributes")]
+    assert step.activity_task_scheduled_event_attributes.activity_id.startswith("call slow ")
+    assert step.user_metadata.summary.data == b"\"call slow('tea', 0)\""
+    assert any(each.HasField("timer_fired_event_attributes") for each in events)
+
+
+@program
+def wide(count: int, size: int) -> Do[Any]:
+    return sum((yield from gather([free_call(length, "x" * size) for _ in range(count)])))
+
+
+def length(text: str) -> int:
+    return len(text)
+
+
+async def test_steps_that_temporal_would_not_take_at_once_are_held_back(engine: Engine) -> None:
+    assert await engine.finish(wide, 6, 900_000) == 5_400_000
+    engine.id += " many"
+    async with process(
+        wide, path=await connected(engine.where, no_remote_activities=True), queue="idle"
+    ) as durable:
+        await durable.start(wide(2100, 0), id=engine.id)
+        handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+
+        async def pending() -> int:
+            return len((await handle.describe()).raw_description.pending_activities)
+
+        await until(pending)
+        assert 500 < await pending() <= 1000
+        await handle.terminate()
+
+
+@program
+def lengthy(rest: int) -> Do[Any]:
+    for _ in range(4 * rest):
+        yield from free_call(length, "")
+    return Again(lengthy(0)) if rest else "done"
+
+
+async def test_a_long_history_is_warned_of_once_and_again_empties_it(
+    engine: Engine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(workflow, "_HALF_EVENTS", 12)
+    async with engine.process(lengthy) as durable:
+        assert await durable.run(lengthy(1), id=engine.id) == "done"
+        assert await durable.run(lengthy(1), id=engine.id) == "done"
+    assert caplog.text.count("has used half of its history; return Again") == 1
+    assert len(await events_of(engine)) == 5
+
+
+async def test_heartbeats_keep_a_long_step_on_its_worker(
+    engine: Engine,
+) -> None:
+    @program
+    def long() -> Do[str]:
+        return (yield from free_call(slow, "a", DAY))
+
+    handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+
+    async def has_beaten() -> bool:
+        steps = (await handle.describe()).raw_description.pending_activities
+        return any(each.HasField("last_heartbeat_time") for each in steps)
+
+    async with engine.process(long) as durable:
+        await durable.start(long(), id=engine.id)
+        await until(has_beaten)
+        await durable.cancel(engine.id)
+        with pytest.raises(RunCancelled):
+            await ticking(durable.run(long(), id=engine.id))
+
+
+@program
+def local() -> Do[int]:
+    return (yield from free_call(lambda: 1))
+
+
+async def test_a_function_that_cannot_travel_is_named_at_once(engine: Engine) -> None:
+    with pytest.raises(Unencodable, match=r"<lambda>.*at the top of a module of the programs"):
+        await engine.finish(local)
+
+
+def test_the_crash_sweep_names_a_function_that_cannot_travel() -> None:
+    verdict = crash_sweep(local())
+    assert verdict.ok
+    assert "not on Temporal: 'call local.<lambda>()'" in str(verdict)
+    assert "in shared=" in str(crash_sweep(local(), temporal=True).failure)
+    assert crash_sweep(wide(1, 1), temporal=True).ok
+
+
+async def test_a_run_whose_actor_no_worker_has_is_stuck(engine: Engine, tmp_path: Path) -> None:
+    main = as_main(free_ask(virtual(Book, "b"), Read()))
+    async with ActorSystem() as system, Durable(system, engine.where, [main]) as durable:
+        with pytest.raises(RunStuck, match="book"):
+            await ticking(durable.run(main(), id=engine.id))
+    engine.options["store"] = tmp_path / "shop.db"
+    assert await engine.finish(main) == []
+
+
+async def test_the_end_of_the_system_suspends_the_runs(engine: Engine) -> None:
+    system = ActorSystem()
+    async with Durable(system, engine.where, [order]) as durable:
+        await durable.start(order("tea"), id=engine.id)
+        running = asyncio.ensure_future(durable.run(order("tea"), id=engine.id))
+        await engine.waits(durable, "signal 'ok'")
+        await system.shutdown()
+        with pytest.raises(RunSuspended):
+            await running
+
+
+async def test_an_id_of_another_queue_is_refused(engine: Engine) -> None:
+    await engine.finish(wide, 0, 0)
+    engine.where += "-other"
+    with pytest.raises(ValueError, match="belongs to a run of the task queue"):
+        await engine.finish(wide, 0, 0)
+
+
+async def test_a_wrong_address_or_namespace_is_said_at_once(engine: Engine) -> None:
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        nowhere = f"temporal://127.0.0.1:{unused.getsockname()[1]}/default/shop"
+        for where, words in (
+            (nowhere, "no Temporal server answers"),
+            (engine.where.replace("default", "typo"), "typo is not found"),
+        ):
+            with pytest.raises(StoreFailed, match=words):
+                async with process(path=where):
+                    pass
+
+
+@pytest.mark.parametrize(
+    ("where", "more", "error"),
+    [
+        ("temporal://ada:secret@host/default/shop", {}, ValueError),
+        ("temporal://host/shop?key=secret", {}, ValueError),
+        ("temporal://host/default/shop", {"queue": "shop"}, ValueError),
+        ("shop.db", {"queue": "shop"}, TypeError),
+    ],
+)
+def test_a_bad_address_is_refused_without_its_password(where: str, more: Any, error: Any) -> None:
+    with pytest.raises(error, match="queue") as caught:
+        Durable(ActorSystem(), where, [], **more)
+    assert "secret" not in str(caught.value)
+
+
+def test_without_the_extra_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "temporalio", None)
+    with pytest.raises(ModuleNotFoundError, match=r"pip install 'effactor\[temporal\]'"):
+        Durable(ActorSystem(), "temporal://host/default/shop", [])
+
+
+@pytest.mark.slow
+def test_temporalio_is_imported_only_for_temporal() -> None:
+    code = "from effactor.interpreters import Durable, crash_sweep; import sys; print(*sys.modules)"
+    assert b"temporalio" not in subprocess.check_output([sys.executable, "-c", code])
+
+
+@simulated
+async def test_a_simulation_needs_no_server() -> None:
+    async with process(wide, path="temporal://host/default/shop") as durable:
+        assert await durable.run(wide(2, 3), id="r") == 6

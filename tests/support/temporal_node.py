@@ -1,0 +1,115 @@
+"""Temporal's development server on the loopback interface, with its data in memory.
+
+    python tests/support/temporal_node.py COMMAND...
+
+runs a command with EFFACTOR_TEMPORAL=HOST:PORT, and ends the server after it. Without a command it
+only gets the program, as `make temporal` does.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from tempfile import TemporaryFile
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Final
+from uuid import uuid4
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+FOLDER: Final = Path(__file__).parents[2] / ".venv" / "share" / "temporal"
+_SETTINGS: Final = (
+    # One partition of each queue: a task does not wait for a poller that is at another.
+    "matching.numTaskqueueReadPartitions=1",
+    "matching.numTaskqueueWritePartitions=1",
+    'history.timerProcessorMaxTimeShift="10ms"',  # or a timer takes at least a second
+)
+
+
+def _found() -> str | None:
+    places = *FOLDER.glob("bin/temporal"), *FOLDER.glob("temporal-cli-*")
+    return shutil.which("temporal") or next(map(str, places), None)
+
+
+def install() -> None:
+    """Get the program, unless it is there: from conda-forge, or else as Temporal's SDK does."""
+    if _found() is None and (micromamba := shutil.which("micromamba")):
+        command = [micromamba, "create", "-qy", "-p", str(FOLDER), "-c", "conda-forge"]
+        subprocess.run([*command, "temporalio-cli"], check=False)
+    if _found() is None:
+        FOLDER.mkdir(parents=True, exist_ok=True)
+        asyncio.run(_download())
+
+
+async def _download() -> None:
+    from temporalio.testing import WorkflowEnvironment
+
+    server = await WorkflowEnvironment.start_local(download_dest_dir=str(FOLDER))  # pyright: ignore[reportUnknownMemberType]
+    await server.shutdown()
+
+
+class TemporalNode:
+    """A server with the namespace "default". `address` is HOST:PORT."""
+
+    def __init__(self) -> None:
+        if (program := _found()) is None:
+            raise FileNotFoundError("Temporal's server is not installed: run `make temporal`")
+        with ExitStack() as stack:
+            free = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
+            port, http, metrics = (str(each.getsockname()[1]) for each in free)
+        self.address: Final = f"127.0.0.1:{port}"
+        command = [program, "server", "start-dev", "--headless", "--ip", "127.0.0.1"]
+        command += ["--port", port, "--http-port", http, "--metrics-port", metrics]
+        command += [f"--dynamic-config-value={each}" for each in _SETTINGS]
+        with TemporaryFile() as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+            # The pipe closes when this process ends, even by kill -9.
+            self._guard = subprocess.Popen(
+                ["/bin/sh", "-c", f"read _; kill -9 {self.process.pid}"],
+                stdin=subprocess.PIPE,
+                start_new_session=True,
+            )
+            end = monotonic() + 120
+            while b"Metrics:" not in (said := os.pread(log.fileno(), 1 << 20, 0)):
+                if self.process.poll() is not None or monotonic() > end:
+                    self.stop()
+                    raise RuntimeError(f"Temporal has not started:\n{said.decode()}")
+                sleep(0.05)
+
+    def new_url(self) -> str:
+        """Return the URL of a task queue that nobody has used."""
+        return f"temporal://{self.address}/default/test-{uuid4().hex[:12]}"
+
+    def stop(self) -> None:
+        """Kill it."""
+        self.process.send_signal(signal.SIGKILL)
+        self._guard.kill()
+        self._guard.communicate()
+        self.process.wait()
+
+
+@contextmanager
+def new_temporal() -> Generator[TemporalNode]:
+    """Use a new server."""
+    node = TemporalNode()
+    try:
+        yield node
+    finally:
+        if node.process.returncode is None:
+            node.stop()
+
+
+if __name__ == "__main__":
+    install()
+    if sys.argv[1:]:
+        with new_temporal() as server:
+            environment = {**os.environ, "EFFACTOR_TEMPORAL": server.address}
+            sys.exit(subprocess.call(sys.argv[1:], env=environment))
