@@ -166,6 +166,7 @@ def timers(stored: bool) -> Do[Any, Any]:
     return (yield from both if stored else first)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_signal", [False, True])
 async def test_overdue_timers_fire_in_order_and_lose_to_an_earlier_signal(
     engine: Engine, has_signal: bool

@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from lives import DAY, Book, Engine, Read, as_main, process, simulated, slow, ticking, until
+from temporal_node import new_temporal
 from temporal_servers import connected
 from temporalio.client import WorkflowExecutionStatus
 
+from durable_shop import ACTORS, place
 from effactor import (
     ActorSystem,
     Do,
@@ -30,9 +32,13 @@ from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, U
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
 from effactor_interpreters.durable import workflow
+from orders import Order
 
 if TYPE_CHECKING:
     from temporal_node import TemporalNode
+
+
+ORDERS = Path(__file__).parents[2] / "docs/examples/checkout/orders.jsonl"
 
 
 @pytest.fixture
@@ -235,3 +241,22 @@ def test_temporalio_is_imported_only_for_temporal() -> None:
 async def test_a_simulation_needs_no_server() -> None:
     async with process(wide, path="temporal://host/default/shop") as durable:
         assert await durable.run(wide(2, 3), id="r") == 6
+
+
+def test_what_an_imported_program_uses_travels_too() -> None:
+    bought = place(Order.from_json(ORDERS.read_text(encoding="utf-8").splitlines()[0]))
+    verdict = crash_sweep(bought, actors=ACTORS, temporal=True, token="crash-0-down-0-seed-0")  # noqa: S106
+    assert verdict.ok, str(verdict)  # it publishes to a topic of another module
+
+
+@pytest.mark.slow
+async def test_a_server_that_is_lost_ends_the_wait_and_the_worker() -> None:
+    async def lose(server: TemporalNode) -> None:
+        async with process(order, path=server.new_url()) as durable:
+            running = asyncio.ensure_future(durable.run(order("tea"), id="r"))
+            await until(durable.runs)
+            server.stop()
+            await running
+
+    with new_temporal() as server, pytest.raises(StoreFailed, match="temporal://127.0.0.1"):  # noqa: RUF043
+        await ticking(lose(server))
