@@ -161,9 +161,10 @@ async def test_a_replay_decides_as_the_run_did_and_is_silent(
 @program
 def timers(stored: bool) -> Do[Any, Any]:
     yield from free_signal("start")
-    first = race(*(free_sleep(n / 10).then(pure(n)) for n in (12, 11, 13)))
-    both: Program[Any] = race(first, free_signal("go"))
-    return (yield from both if stored else first)
+    waits: list[Program[Any]] = [free_sleep(n / 10).then(pure(n)) for n in (12, 11, 13)]
+    if stored:
+        waits.append(free_signal("go"))
+    return (yield from race(*waits))
 
 
 @pytest.mark.slow

@@ -85,13 +85,15 @@ class Programs:
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of the modules of the programs, and of those that these import."""
         found: dict[str, dict[str, Any]] = {}
-        bodies = [body for body, _ in self._known.values()]
+        bodies: list[Any] = [body for body, _ in self._known.values()]
         while bodies:
             function = inspect.unwrap(bodies.pop().function)
             if (name := module_of(function)) not in found:
                 found[name] = function.__globals__
-                inner = (vars(it) for it in found[name].values() if class_of(it) is FunctionType)
-                bodies += filter(None, (it.get("__effactor_program__") for it in inner))
+                inner: list[Any] = [
+                    it for it in found[name].values() if class_of(it) is FunctionType
+                ]
+                bodies += filter(None, (getattr(it, "__effactor_program__", None) for it in inner))
         return found
 
     def decode(self, name: str, stored: str) -> tuple[str, Program[Any, Any, Any]]:
