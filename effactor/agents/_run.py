@@ -302,7 +302,8 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         try:
             await join(cell)
         except CancelledError:
-            if cell.children:  # they still run, and no other code could stop them
+            # Its children still run, perhaps on a host, and no other code could stop them.
+            if cell.children or hasattr(cell.actor, "__effactor_placed__"):
                 self._system.stop_cell(cell, "now")
                 await join(cell)
             raise

@@ -225,7 +225,7 @@ class AgentSystem:
         """
         found: Catalogue = []
         for cell in list(system_of(self.actor_system).cells.values()):
-            kind = getattr(cell.actor, "__effactor_placed__", type(cell.actor))
+            kind: type[Any] = getattr(cell.actor, "__effactor_placed__", type(cell.actor))
             if issubclass(kind, AgentActor) and kind.card is not AgentActor.card:
                 found.append((cell.ref, kind.describe()))
         return found

@@ -9,7 +9,7 @@ from effort import scaled
 from host_engines import link_of
 from placed_actors import Add, Counter, Do, Hooked
 
-from effactor import Actor, ActorSystem, AskFailed, faults, free_spawn, pool
+from effactor import Actor, ActorSystem, AskFailed, free_spawn, pool
 from effactor.interpreters import Faults, ProcessHosts, Simulation, dry_run, explore, simulate
 
 
@@ -70,14 +70,17 @@ def test_a_search_finds_that_state_does_not_survive_a_restart() -> None:
 
 
 def test_faults_of_messages_act_at_home_only() -> None:
-    async def scenario(sim: Simulation) -> int:
+    totals: set[int] = set()
+
+    async def scenario(sim: Simulation) -> None:
         ref = await sim.system.spawn(Counter, "a", dispatcher="process")
         await ref.tell(Add(1))
-        await asyncio.sleep(1)
-        return await ref.ask(Add(0))
+        await asyncio.sleep(100)
+        assert not any("was lost" in letter.reason for letter in sim.system.dead_letters)
+        totals.add((await sim.system.save_state())["/a"])
 
-    plan = [faults.duplicate("/a", before_event=event) for event in range(1, 6)]
-    assert passes(scenario, faults=Faults(plan=plan[:1])) in {1, 2}
+    assert explore(scenario, schedules=scaled(60), faults=Faults(budget=1, drop=True)).ok
+    assert totals == {0, 1}
 
 
 def test_a_shutdown_drains_what_hosts_send_and_waits_for_on_stopped() -> None:

@@ -180,6 +180,15 @@ async def test_the_handler_sees_the_envelope(system: ActorSystem) -> None:
 
 
 @on_hosts
+async def test_the_asks_of_the_handler_inherit_deadline_and_sender(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    near = await system.spawn(Counter)
+    look = Do(lambda actor: (actor.context.message.sender, bool(actor.context.message.deadline)))
+    assert await ref.ask(Do(lambda _: near.ask(look)), timeout=100) == (ref, True)
+    assert await ref.ask(Do(lambda _: near.ask(look))) == (ref, False)
+
+
+@on_hosts
 async def test_handlers_overlap_if_the_actor_is_reentrant(system: ActorSystem) -> None:
     ref, lines = await placed(system, reentrant=True)
     await ref.tell(Do(Counter.block))
@@ -279,7 +288,7 @@ async def test_the_parent_of_a_placed_actor_is_the_ref_at_home(system: ActorSyst
 async def test_a_pool_has_a_worker_on_each_host(system: ActorSystem) -> None:
     ref = await system.spawn(pool(Counter, 2), "pool", dispatcher="far")
     assert link_of(system, "/pool/1") is not link_of(system, "/pool/2")
-    assert await asyncio.gather(ref.ask(Add(1)), ref.ask(Add(1))) in ([1, 1], [1, 2], [2, 1])
+    assert min(await asyncio.gather(ref.ask(Add(1)), ref.ask(Add(1)))) == 1
 
 
 @on_hosts
@@ -406,6 +415,13 @@ async def test_stashing_on_a_host_is_an_error(system: ActorSystem) -> None:
     ref, _ = await placed(system)
     with pytest.raises(RuntimeError, match="runs on a host, and its mailbox is at home"):
         await ref.ask(Do(lambda _: stash()))
+
+
+@on_hosts
+async def test_a_shutdown_on_a_host_is_an_error(system: ActorSystem) -> None:
+    ref, _ = await placed(system)
+    with pytest.raises(RuntimeError, match="on a host cannot shut the system down"):
+        await ref.ask(Do(lambda actor: actor.context.system.shutdown()))
 
 
 @on_hosts

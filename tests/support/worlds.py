@@ -10,15 +10,19 @@ from __future__ import annotations
 import asyncio
 import heapq
 import inspect
-from functools import wraps
+from dataclasses import replace
+from functools import partial, wraps
 from pathlib import Path
+from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from unittest import mock
 
 import hanging
 import pytest
 from typing_extensions import TypeVar
 
-from effactor import ActorSystem
+from effactor import ActorRef, ActorSystem
+from effactor.actors._spawn_options import DEFAULT, Props
 from effactor.interpreters import simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -155,6 +159,44 @@ class Simulated:
         return cast("A", run.value)  # None only if there was an error
 
 
+class Placed(Simulated):
+    """Actors in the simulator, with the object of each on a host.
+
+    Messages, replies and errors are copied. Functions, and so factories, are not: tests look at
+    what their closures have.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(0)
+        self.name = "simulated-placed"
+
+    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+        from effactor_interpreters.hosts import copies
+
+        async def placed(public: ActorSystem) -> A:
+            system: Any = system_of(public)
+            create = system.create
+
+            def on_a_host(
+                parent: Any, factory: Any, name: Any, how: Props = DEFAULT, **more: Any
+            ) -> Any:
+                declared = getattr(factory, "__effactor_props__", DEFAULT)
+                if how.over(declared).dispatcher is None:
+                    how = replace(how, dispatcher="process")
+                return create(parent, factory, name, how, **more)
+
+            system.create = on_a_host
+            return await body(public)
+
+        def is_shared(value: object) -> bool:
+            return isinstance(value, type | FunctionType | MethodType | partial) and not any(
+                value is own for own in (*vars(copies).values(), ActorRef)
+            )
+
+        with mock.patch.object(copies, "is_local_code", is_shared):
+            return super().run(placed)
+
+
 WORLDS: list[World] = [
     Live(),
     LiveQueued(),
@@ -166,7 +208,7 @@ WORLDS: list[World] = [
 ONE_OF_EACH: Final = [WORLDS[0], WORLDS[3]]
 """A live world and a simulated one."""
 
-SLOW: Final = {"queued", "tasks", "simulated-1"}
+SLOW: Final = {"queued", "tasks", "simulated-1", "simulated-placed"}
 """The worlds that `make test` leaves to `make test-all`."""
 
 
@@ -179,14 +221,16 @@ def _in(worlds: list[World]) -> list[ParameterSet]:
     return [pytest.param(one, id=one.name, marks=marks_of(one)) for one in worlds]
 
 
-in_all = pytest.mark.parametrize("world", _in(WORLDS))
+_ALL: Final = [*WORLDS, Placed()]  # `pytest_collection_modifyitems` limits the last one
+
+in_all = pytest.mark.parametrize("world", _in(_ALL))
 # For what takes long, or hardly depends on the world.
 in_one_of_each = pytest.mark.parametrize("world", _in(ONE_OF_EACH))
 # For what is refused before anything happens in a world.
 in_one_world = pytest.mark.parametrize("world", _in([WORLDS[0]]))
 
 
-@pytest.fixture(params=_in(WORLDS))
+@pytest.fixture(params=_in(_ALL))
 def world(request: pytest.FixtureRequest) -> World:
     """One of the worlds."""
     one: World = request.param
@@ -226,3 +270,14 @@ def pytest_pycollect_makeitem(collector: pytest.Module, name: str, obj: object) 
     test = _in_a_world(obj)
     setattr(cast("Any", collector).obj, name, test)  # pytest looks each case up by its name
     return collector.ihook.pytest_pycollect_makeitem(collector=collector, name=name, obj=test)
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Run on hosts the tests of actors, agents and flows, except those of `not_placed.txt`."""
+    left_out = set(Path(__file__).with_name("not_placed.txt").read_text("utf-8").splitlines())
+
+    def applies(item: pytest.Item) -> bool:
+        is_semantics = item.path.parent.name in {"runtime", "agents", "flow"}
+        return is_semantics and item.name.partition("[")[0] not in left_out
+
+    items[:] = [item for item in items if "simulated-placed" not in item.name or applies(item)]

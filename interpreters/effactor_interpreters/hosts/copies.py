@@ -88,7 +88,7 @@ class _Pickler(_BASE):  # type: ignore[misc]  # cloudpickle has no types
     def reducer_override(self, value: Any) -> Any:
         copier = self.copier
         if type(value) is ActorRef:
-            return _reduced_ref(copier, value)  # pyright: ignore[reportUnknownArgumentType]
+            return _reduced_ref(copier, value)
         if value is END:
             return _end, ()
         if isinstance(value, BaseException) and value is not self.error:
@@ -115,7 +115,7 @@ def _parts(copier: Copier, error: BaseException) -> tuple[bytes, str, str]:
     """Return the pickle of an error, which is empty if there is none, its text and traceback."""
     data = b""
     with suppress(TypeError):
-        data = copier.dump((error, error.args), error)
+        data = copier.dump((error, error.args, error.__cause__), error)
     told: Any = traceback.TracebackException.from_exception(error)
     told.__notes__ = None  # they are in the pickle
     where = "".join(told.format()) if error.__traceback__ else ""
@@ -125,8 +125,8 @@ def _parts(copier: Copier, error: BaseException) -> tuple[bytes, str, str]:
 def _error(data: bytes, text: str, where: str) -> BaseException:
     error: BaseException
     try:
-        error, arguments = _LOADING.get().load(data)
-        error.args = arguments  # a constructor that builds the text has built it twice
+        # With `args`, because a constructor that builds the text has built it twice.
+        error, error.args, error.__cause__ = _LOADING.get().load(data)
     except Exception:
         error = RuntimeError(text)
         note(error, "its class cannot be rebuilt in this process; give the class a __reduce__")

@@ -7,7 +7,7 @@ Invariants:
 
 * The object is made at the first hook of its stand-in, and removed when the stand-in ends.
 * A handler has ended on its host before its stand-in takes the next message, also if it was
-  cancelled. Only the deadline of a shutdown does not wait for that.
+  cancelled. A shutdown that is out of time leaves the stand-in behind, and kills the host.
 * The loss of a host is one failure of each of its actors. The messages that were being handled are
   refused with `AskLost`, so that they are not supervised a second time.
 """
@@ -15,6 +15,8 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from contextvars import Context
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, final
 
 from typing_extensions import override
@@ -22,11 +24,11 @@ from typing_extensions import override
 from effactor.actors._actor import Actor
 from effactor.actors._stopping import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
+from effactor_interpreters.hosts.link import keep
 from effactor_interpreters.hosts.mail import MailLink, Proxy, follow
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.addresses import receiver
-from effactor_interpreters.runtime.messages.replies import settle
 from effactor_interpreters.runtime.messages.system_messages import Failure
 from effactor_interpreters.runtime.scheduling.states import instance_of
 
@@ -35,7 +37,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._stopping import StopPolicy
-    from effactor_interpreters.hosts.link import Answer
+    from effactor_interpreters.hosts.link import Answer, Outcome
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
@@ -57,11 +59,12 @@ class Placement:
 
     def stand_in(self, kind: Any) -> type[StandIn]:
         """Return the class of the stand-ins for a class, or for a function that makes actors."""
-        is_class = isinstance(kind, type)
-        key = kind if is_class else getattr(kind, "__name__", "Actor").strip("<>")
+        is_class = hasattr(kind, "__effactor_behavior__")
+        title: str = getattr(kind, "__name__", "Actor").strip("<>")
+        key = kind if is_class else title
         if key not in self._classes:
             kept = {name: getattr(kind, name) for name in _KEPT if hasattr(kind, name)}
-            made: Any = type(key.__name__ if is_class else key, (StandIn,), kept)
+            made: Any = type(title, (StandIn,), kept)
             made.__effactor_placed__ = kind if is_class else Actor
             if hasattr(kind, "message_of"):
                 made.message_of = staticmethod(kind.message_of)
@@ -94,7 +97,9 @@ class ToHost(MailLink):
         self._failure: BaseException | None = None
         self._first, self._is_greeted = _APART * next(system.dispatchers.numbers), False
         self.started: asyncio.Event = asyncio.Event()
-        self.task: asyncio.Task[None] = asyncio.create_task(self._run(hosts), name="host")
+        self.task: asyncio.Task[None] = system.loop.create_task(
+            self._run(hosts), name="host", context=Context()
+        )
 
     async def _run(self, hosts: Hosts) -> None:
         system = self.system
@@ -104,6 +109,9 @@ class ToHost(MailLink):
             await self.read(pipe)
         except Exception as error:
             self._failure = error
+        except BaseException:  # the event loop ends: no actor is to be restarted
+            self.residents.clear()
+            raise
         finally:
             self.kill()
 
@@ -155,9 +163,12 @@ class ToHost(MailLink):
         """Keep a dead letter of the host."""
         self.system.dead_letter(*letter)
 
-    def do_publish(self, answer: Answer, topic: Any, message: Any, key: Any, by: Any) -> Any:
+    def do_publish(
+        self, answer: Answer, by: Any, topic: Any, message: Any, key: Any, *more: Any
+    ) -> Any:
         """Publish a message of the actor *by*."""
-        waits = self.system.topics.broker.publish(topic, message, key, by and self.system.find(by))
+        sender = by and self.system.find(by)
+        waits = self.system.topics.broker.publish(topic, message, key, sender, *more)
         return waits and follow(answer, asyncio.ensure_future(waits))
 
     def do_subscription(self, _answer: Answer, how: str, subscription: Any, ref: Any) -> None:
@@ -172,17 +183,14 @@ class ToHost(MailLink):
 class _Handling(asyncio.Future[tuple[Any, Any]]):
     """Waits for a handler on a host. To cancel it cancels that handler, and waits on."""
 
-    system: System
     interrupt: Callable[..., None]
     is_cancelled = False
 
     @override
     def cancel(self, msg: Any = None) -> bool:
-        if self.done() or self.system.out_of_time:
-            return super().cancel(msg)
-        self.is_cancelled = True
+        self.is_cancelled = not self.done()
         self.interrupt(interrupts=True)
-        return True
+        return self.is_cancelled
 
 
 class StandIn(Actor[Any]):
@@ -197,7 +205,7 @@ class StandIn(Actor[Any]):
         self._has_started = False
         self._forget_end: Callable[[], None] | None = None
         self.link: ToHost | None = None  # while it has an object
-        self.stop_mode: StopManner = "now"  # of its children
+        self._mode: StopManner = "now"  # how its children stop
 
     @property
     def __effactor_link__(self) -> ToHost | None:
@@ -231,7 +239,7 @@ class StandIn(Actor[Any]):
                     raise
         kind, self._policy, subscriptions = made
         self._check_class(kind, front.configuration.props)
-        self.__class__ = self._placement.stand_in(kind)
+        cell.actor.__class__ = self._placement.stand_in(kind)
         cell.adopt(self)
         if not front.configuration.knows_object:
             front.configuration.knows_object = True
@@ -262,15 +270,29 @@ class StandIn(Actor[Any]):
         try:
             link = self.link or await self._create()
             return await link.ask("hook", self._own.ref.path, name, *arguments)
-        except BaseException:
+        except (Exception, asyncio.CancelledError):
             if not self._has_started:
-                self._leave()
+                await self._remove()
             raise
+
+    async def _remove(self) -> None:
+        """Remove the object, if there is one, and wait for its end."""
+        try:
+            if self.link is not None and self.link.pipe is not None and not self.link.is_lost:
+                await self.link.ask("remove", self._own.ref.path, self._mode)
+        finally:
+            self._leave()
+
+    def __effactor_stop_children__(self, mode: StopManner, *, hurries: bool = False) -> None:
+        """Learn how the children on the host are to stop, or that they must not finish."""
+        self._mode = mode
+        if hurries and self.link is not None and self.link.pipe is not None:
+            self.link.post("remove", self._own.ref.path, mode)
 
     def _leave(self) -> None:
         """Remove the object, if there is one, without waiting."""
         link, self.link, path = self.link, None, self._own.ref.path
-        if link is not None and link.residents.pop(path, None) and link.pipe is not None:
+        if link is not None and link.residents.pop(path, None) is self and link.pipe is not None:
             link.post("remove", path, "now")
         if self._forget_end is not None:
             self._forget_end()
@@ -289,16 +311,17 @@ class StandIn(Actor[Any]):
     async def on_receive(self, message: Any) -> Any:
         envelope: Any = self.context.message
         cell, handling = self._own, _Handling(loop=self._own.system.loop)
-        outcome, value = "lost", None
+        outcome: Outcome = "lost"
+        value: Any = None
         if self.link is not None:
-            handling.system = cell.system
+            path = cell.ref.path
             handling.interrupt = self.link.forward(
-                lambda *ended: settle(handling, ended), envelope, "handle", cell.ref.path, message
+                partial(keep, handling), envelope, "handle", path, message
             )
             outcome, value = await handling
-        if outcome == "value":
-            if envelope.streamed:
-                envelope.stream.generates = True
+        if outcome == "value" and not (
+            handling.is_cancelled and envelope.stream and envelope.stream.closed
+        ):
             return value
         cause = value.cause if type(value) is HandlerFailed else value
         if handling.is_cancelled and isinstance(
@@ -324,11 +347,7 @@ class StandIn(Actor[Any]):
     @override
     async def on_stopped(self) -> None:
         self._has_started = False
-        try:
-            if self.link is not None and not self._own.system.out_of_time:
-                await self.link.ask("remove", self._own.ref.path, self.stop_mode)
-        finally:
-            self._leave()
+        await self._remove()
 
     @override
     async def on_pre_restart(self, error: BaseException, message: Any) -> None:

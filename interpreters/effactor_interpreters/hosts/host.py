@@ -21,7 +21,6 @@ from effactor.actors._message import Terminated
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy
-from effactor_interpreters.brokers.memory import MemoryBroker
 from effactor_interpreters.hosts.mail import MailLink, Proxy
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.configured import (
@@ -60,7 +59,11 @@ class HostSystem(System):
         super().__init__(public, "host", None)
         self.link: _ToHome = _ToHome(self)
         self.parents: dict[Cell, ActorRef[Any] | None] = {}  # at home, of the placed objects
-        self.subscriptions = _HomeTopics(self, _HomeBroker(self.link))
+        self.subscriptions = _HomeTopics(self, None)
+        vars(self.subscriptions.broker)["publish"] = self._publish
+
+    def _publish(self, topic: Any, message: Any, key: Any, by: Cell | None, *more: Any) -> Any:
+        return self.link.ask("publish", by and by.ref, topic, message, key, *more)
 
     async def serve(self, pipe: Pipe) -> None:
         """Take calls until the pipe ends."""
@@ -87,6 +90,11 @@ class HostSystem(System):
     @override
     def activations(self) -> Any:
         return _HomeActivations(self)
+
+    @cached_property
+    @override
+    def ending(self) -> Any:
+        raise RuntimeError("a handler on a host cannot shut the system down; tell an actor at home")
 
     @override
     def context_of(self, cell: Cell) -> CellContext:
@@ -196,18 +204,6 @@ class _HomeActivations:
         return self._system.find(
             ActorRef(path, None, bound if isinstance(bound, Unbound) else Unbound(path))
         )
-
-
-class _HomeBroker(MemoryBroker):
-    """Publishes at home."""
-
-    def __init__(self, link: MailLink) -> None:
-        super().__init__()
-        self.link = link
-
-    @override
-    def publish(self, topic: Any, message: Any, key: Any, sender: Any = None) -> Any:
-        return self.link.ask("publish", topic, message, key, sender and sender.ref)
 
 
 class _HomeTopics(Subscriptions):

@@ -14,8 +14,9 @@ from __future__ import annotations
 
 import pickle
 from dataclasses import dataclass
+from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeAlias, final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, final
 
 from typing_extensions import override
 
@@ -33,13 +34,22 @@ if TYPE_CHECKING:
 Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
 """A reply; an error of the handler; an error that is not the actor's fault; the end of the pipe."""
 
+_GIVEN_UP: Final = None, False, True
+"""How a call is cancelled: the reason of its token, whether it interrupts, and leaves a stream."""
+
 
 @dataclass(slots=True)
 class Call:
     """A call that waits for its outcome."""
 
     end: Callable[[Outcome, Any], object]
-    outlets: tuple[Any, ...]  # where the items go that come before its end
+    outlets: tuple[Any, ...] = ()  # where the items go that come before its end
+    envelope: Any = None  # of the message that it carries
+
+
+def keep(future: asyncio.Future[tuple[Outcome, Any]], outcome: Outcome, value: Any) -> None:
+    """End a call for which a future waits."""
+    settle(future, (outcome, value))
 
 
 @final
@@ -99,25 +109,23 @@ class Link:
         """Bind a ref that has come from the other end."""
         raise NotImplementedError
 
-    def call(
-        self, end: Callable[[Outcome, Any], object], *what: Any, outlets: tuple[Any, ...] = ()
-    ) -> int:
+    def call(self, call: Call, *what: Any) -> int:
         """Make a call with a name and arguments, and return its number. It may end at once."""
         number = next(self._numbers)
         if self.is_lost:
-            end("lost", None)
+            call.end("lost", None)
             return number
         try:
             self.put("call", number, what)
-            self.calls[number] = Call(end, outlets)
+            self.calls[number] = call
         except TypeError as error:
-            end("refused", error)
+            call.end("refused", error)
         return number
 
     async def ask(self, *what: Any) -> Any:
         """Make a call, and return its value or raise its error."""
         ended: asyncio.Future[tuple[Outcome, Any]] = self.system.loop.create_future()
-        self.call(lambda *outcome: settle(ended, outcome), *what)
+        self.call(Call(partial(keep, ended)), *what)
         outcome, value = await ended
         if outcome != "value":
             raise self.loss() if outcome == "lost" else value
@@ -130,7 +138,7 @@ class Link:
             if outcome in {"raised", "refused"}:
                 self.system.log.error("%s failed in another process", what[0], exc_info=error)
 
-        self.call(end, *what)
+        self.call(Call(end), *what)
 
     def loss(self) -> ConnectionError:
         """Make the error of what needed the other end."""
@@ -162,7 +170,7 @@ class Link:
             self.calls.pop(next(iter(self.calls))).end("lost", None)
         for answer in list(self.answers.values()):
             if answer.interrupt is not None:
-                answer.interrupt(None, interrupts=False)
+                answer.interrupt(*_GIVEN_UP)
             settle(answer)
 
     def _take(self, kind: Any, number: int, data: bytes) -> None:
@@ -170,13 +178,17 @@ class Link:
             answer = self.answers[number] = Answer(self, number)
             self._serve(answer, data)
         elif number in self.calls:
+            value: Any
             try:
                 value = self._copier.load(data)
             except TypeError as error:
-                self.post("cancel", number, None, True)  # noqa: FBT003 - calls have no keywords
-                kind, value = "refused", error
+                self.post("cancel", number, *_GIVEN_UP)
+                self.calls.pop(number).end("refused", error)
+                return
             if kind == "item":
-                self.calls[number].outlets[value[0]].push(value[1])
+                outlet = self.calls[number].outlets[value[0]]
+                outlet.generates = True  # so its handler's result is no further item
+                outlet.push(value[1])
             else:
                 self.calls.pop(number).end(kind, value)
 
@@ -194,8 +206,8 @@ class Link:
         """Learn that the other end has classes."""
         self._copier.confirm(numbers)
 
-    def do_cancel(self, _answer: Answer, number: int, reason: str | None, interrupts: bool) -> None:  # noqa: FBT001 - as above
-        """Withdraw a message; *reason* is that of its token, if this was cancelled."""
+    def do_cancel(self, _answer: Answer, number: int, *how: Any) -> None:
+        """Withdraw a message, or cancel its handler."""
         answer = self.answers.get(number)
         if answer is not None and answer.interrupt is not None:
-            answer.interrupt(reason, interrupts=interrupts)
+            answer.interrupt(*how)

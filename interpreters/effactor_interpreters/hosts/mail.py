@@ -16,7 +16,7 @@ from typing_extensions import override
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.errors import AskLost
-from effactor_interpreters.hosts.link import Answer, Link, Outcome
+from effactor_interpreters.hosts.link import Answer, Call, Link, Outcome
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.context.timers import Tick
@@ -92,26 +92,38 @@ class MailLink(Link):
             "id": envelope.id,
             "options": wishes,
             "sender": sender.ref if isinstance(sender, Cell) and sender.system is system else None,
+            "cause": getattr(envelope.caused_by, "call", 0),
             "age": system.time() - envelope.sent,
             "timeout": None if envelope.limit is None else envelope.limit - envelope.sent,
             "has_token": token is not None,
             "stream": stream and (stream.credits, stream.follows),
             "trail": relay and relay.parent,
         }
-        number = self.call(end, *what, about, outlets=(stream, relay))
+        number = self.call(Call(end, (stream, relay), envelope), *what, about)
 
         def cancel(*, interrupts: bool) -> None:
             if number in self.calls:
                 reason = token.reason if token is not None and token.cancelled else None
-                self.post("cancel", number, reason, interrupts)
+                self.post("cancel", number, reason, interrupts, bool(stream and stream.done()))
 
         return cancel
 
+    def _sender(self, about: dict[str, Any]) -> Cell | None:
+        """Find the sender: the very handler that waits for the other end, if there is one."""
+        bound, cause = (
+            about["sender"] and binding_of(about["sender"]),
+            self.calls.get(about["cause"]),
+        )
+        if cause is not None and cause.envelope.handled_by.front is bound:
+            bound = cause.envelope.handled_by
+        return bound if isinstance(bound, Cell) else None
+
     def deliver(self, answer: Answer, cell: Cell, message: Any, about: dict[str, Any]) -> Answer:
         """Give an actor a message that was forwarded, as an ask."""
-        sender = _sender(about)
+        sender = self._sender(about)
         envelope = MessageEnvelope(cell, message, about["kind"], sender, _options(about), None)
         envelope._id, envelope.sent = about["id"], envelope.sent - about["age"]
+        envelope.call = answer.number
         if about["timeout"] is not None:
             envelope.limit = envelope.sent + about["timeout"]
         if about["stream"] is not None:
@@ -133,7 +145,7 @@ class MailLink(Link):
             raise self.system.missing(ref.path, message, suggests=False)
         if about["kind"] == "ask":
             return self.deliver(answer, cell, message, about)
-        with acting(_sender(about) or cell):
+        with acting(self._sender(about) or cell):
             if not waits:
                 return cell.tell_nowait(message, _options(about))
             room = cell.send(message, _options(about), None)
@@ -162,7 +174,7 @@ class MailLink(Link):
     def do_stop(self, _answer: Answer, ref: ActorRef[Any], mode: StopManner, by: Any) -> None:
         """Stop an actor, on behalf of the actor *by*."""
         if (cell := self.owner(ref)) is not None:
-            with acting(_sender({"sender": by}) or cell):
+            with acting(self._sender({"sender": by, "cause": 0}) or cell):
                 self.system.stop_cell(cell, mode)
 
     def do_join(self, answer: Answer, ref: ActorRef[Any]) -> Any:
@@ -175,19 +187,18 @@ class MailLink(Link):
 
 
 def follow(answer: Answer, future: Future[Any]) -> Answer:
-    """Settle an answer with the outcome of a future."""
+    """Settle an answer with the outcome of a future, which a cancellation of the call cancels."""
 
     def ended(_future: object) -> None:
         error = CancelledError() if future.cancelled() else future.exception()
-        answer.set_result(future.result()) if error is None else answer.set_exception(error)
+        if error is None:
+            replies.settle(answer, future.result())
+        elif not answer.done():
+            answer.set_exception(error)
 
     future.add_done_callback(ended)
+    answer.interrupt = lambda *_: future.cancel()
     return answer
-
-
-def _sender(about: dict[str, Any]) -> Cell | None:
-    bound = about["sender"] and binding_of(about["sender"])
-    return bound if isinstance(bound, Cell) else None
 
 
 def _options(about: dict[str, Any]) -> SendOptions:
@@ -196,12 +207,12 @@ def _options(about: dict[str, Any]) -> SendOptions:
 
 
 def _interrupt(
-    answer: Answer, envelope: MessageEnvelope, reason: str | None, *, interrupts: bool
+    answer: Answer, envelope: MessageEnvelope, reason: str | None, interrupts: bool, is_left: bool
 ) -> None:
     """Cancel the handler of a message, whose end is the answer; or else withdraw the message."""
-    is_cancelled = envelope.is_handled and (interrupts or envelope.stream is not None)
-    if envelope.stream is not None:
-        envelope.stream.closed = True
+    if is_left and envelope.stream is not None:
+        envelope.stream.closed = interrupts = True
+    is_cancelled = envelope.is_handled and interrupts
     if reason is not None and envelope.cancellation is not None:
         envelope.cancellation.cancel(reason)
     elif is_cancelled:
@@ -231,8 +242,6 @@ class Proxy(RemoteCell):
             if reply.done():
                 return
             if outcome == "value":
-                if envelope.streamed:
-                    envelope.stream.generates = True
                 reply.set_result(value)
             elif outcome == "raised":
                 replies.handler_failed(reply, value)
@@ -251,7 +260,7 @@ class Proxy(RemoteCell):
                 "stop", self._target, item.mode, by.ref if isinstance(by, Cell) else None
             )
         elif isinstance(item, Tick):
-            self._link.call(partial(self._ticked, item), "tick", self._target, item.message)
+            self._link.call(Call(partial(self._ticked, item)), "tick", self._target, item.message)
         else:
             super().accept(item)
 
@@ -266,7 +275,7 @@ class Proxy(RemoteCell):
         """Who waits for the actor's end; from its first use on, the other end reports that."""
         if self.cold_state_made is None:
             self.cold_state_made = ColdState()
-            self.system.loop.call_soon(self._link.call, self._ended, "join", self._target)
+            self.system.loop.call_soon(self._link.call, Call(self._ended), "join", self._target)
         return self.cold_state_made
 
     def _ended(self, outcome: Outcome, reason: Any) -> None:

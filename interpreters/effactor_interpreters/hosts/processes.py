@@ -77,7 +77,7 @@ class ProcessHosts(Hosts):
 def _script() -> str:
     """Describe the main module as `multiprocessing` does. A notebook has none."""
     module, found = sys.modules["__main__"], dict[str, object](sys_argv=sys.argv)
-    if getattr(module, "__spec__", None) is not None and module.__spec__ is not None:
+    if module.__spec__ is not None:
         found["init_main_from_name"] = module.__spec__.name
     elif Path(path := getattr(module, "__file__", "")).is_file():
         found["init_main_from_path"] = path
@@ -111,7 +111,7 @@ class _Socket:
 
 def main() -> None:
     """Be a host, in a child process."""
-    signal.signal(signal.SIGINT, lambda *_: None)
+    signal.signal(signal.SIGINT, lambda _number, _frame: None)
     if sys.platform == "linux":  # the thread below cannot run while a handler holds the GIL
         ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
     threading.Thread(target=_end_with_home, daemon=True).start()

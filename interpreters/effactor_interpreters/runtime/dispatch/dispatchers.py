@@ -218,8 +218,10 @@ class Dispatchers:
 
     def end(self) -> None:
         """Let all threads end, and kill all hosts."""
-        for each in (*self._found.values(), *self.placements.values()):
-            each.end()
+        for dispatcher in self._found.values():
+            dispatcher.end()
+        for placement in self.placements.values():
+            placement.end()
 
     async def finish(self) -> None:
         """Wait until the links to the hosts have ended."""

@@ -143,8 +143,8 @@ def stop_children(cell: Cell, mode: StopManner) -> Generator[Any, Any, None]:
     quick, except during a shutdown, which itself tells those at work to stop.
     """
     path, system = cell.full_path, cell.system
-    if hasattr(cell.actor, "__effactor_placed__"):  # its children stop on its host
-        vars(cell.actor)["stop_mode"] = mode
+    if (on_a_host := getattr(cell.actor, "__effactor_stop_children__", None)) is not None:
+        on_a_host(mode)
     children = list(reversed(cell.children.values()))
     is_patient = mode == "graceful" or system.closing
     in_turn = is_patient and not system.stops_together and cell.leads is None

@@ -73,6 +73,7 @@ class MessageEnvelope:
     under_way: Any = None  # a future that is done when a mailbox outside of this process has it
     is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
+    call: int = 0  # the number of the call that has brought it over a link
     room: Any = None  # the future of a `tell` that waits for room in the mailbox
     place: Any = None  # in a simulation, when it was sent, and which effect of its sender it is
     trail: Any = None  # what an earlier message passes on to all that follow from it

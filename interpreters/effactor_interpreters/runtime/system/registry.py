@@ -225,8 +225,8 @@ class Registry(Scheduler):
             raise NameTaken(f"/{self.name}{prefix}/{name}")
         system: Any = self  # every registry is a system's
         if member_of is not None or how is not DEFAULT or _has_options(factory):
-            where = how if member_of is None else member_of.front.configuration_made.props
-            if (placed := system.dispatchers.placed(system, factory, where, check)) is not None:
+            wanted = how if member_of is None else member_of.front.configuration_made.props
+            if (placed := system.dispatchers.placed(system, factory, wanted, check)) is not None:
                 factory, check = placed, None
         actor = self.make(factory)
         kind = type(actor)
@@ -522,8 +522,8 @@ class Registry(Scheduler):
 
 def _has_options(factory: Any) -> bool:
     """Tell whether a class, also in a `partial`, has options."""
-    kind = factory.func if type(factory) is partial else factory  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-    return getattr(kind, "__effactor_props__", DEFAULT) is not DEFAULT  # pyright: ignore[reportUnknownArgumentType]
+    kind = factory.func if type(factory) is partial else factory
+    return getattr(kind, "__effactor_props__", DEFAULT) is not DEFAULT
 
 
 def _kind_name(kind: type[Any], factory: Any) -> str:
