@@ -78,7 +78,7 @@ PYTEST := pytest -n auto --dist loadfile
 QUICK_PATHS := tests README.md docs/examples
 ALL_PATHS := --nbmake tests README.md docs notebooks
 # The tests of the core and the simulator.
-CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing tests/hosts \
+CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing tests/hosts/test_suite.py \
 	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \
 	$(patsubst %,tests/runtime/test_%.py,asks concurrency lifecycle streams supervision)
 

@@ -196,7 +196,7 @@ class _Handling(asyncio.Future[tuple[Any, Any]]):
 class StandIn(Actor[Any]):
     """The actor at home whose object is on a host. Its subclasses have the names of the actors."""
 
-    envelopes = True
+    envelopes: ClassVar[bool | None] = True
     __effactor_placed__: ClassVar[type[Any]]  # the class of the object; `Actor` until it is known
 
     def __init__(self, placement: Placement, factory: Any, check: Any) -> None:

@@ -59,7 +59,7 @@ class HostSystem(System):
         super().__init__(public, "host", None)
         self.link: _ToHome = _ToHome(self)
         self.parents: dict[Cell, ActorRef[Any] | None] = {}  # at home, of the placed objects
-        self.subscriptions = _HomeTopics(self, None)
+        self.subscriptions: Subscriptions | None = _HomeTopics(self, None)
         vars(self.subscriptions.broker)["publish"] = self._publish
 
     def _publish(self, topic: Any, message: Any, key: Any, by: Cell | None, *more: Any) -> Any:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, fina
 from typing_extensions import override
 
 from effactor_interpreters.hosts.copies import Copier
-from effactor_interpreters.runtime.messages.replies import Wait, settle
+from effactor_interpreters.runtime.messages.replies import Wait, Waiter, settle
 
 if TYPE_CHECKING:
     import asyncio
@@ -60,9 +60,11 @@ class Answer(Wait):
 
     def __init__(self, via: Link, number: int) -> None:
         super().__init__(None, "a call")
-        self.cell, self.via, self.number = self, via, number
+        self.cell: Waiter | None = self
+        self.via: Link = via
+        self.number: int = number
         self.outcome: Outcome = "refused"  # if there is an error
-        self.is_optional = False  # whether None replaces a value that cannot travel
+        self.is_optional: bool = False  # whether None replaces a value that cannot travel
         self.interrupt: Callable[..., object] | None = None  # what a cancellation does
 
     @property

@@ -46,11 +46,15 @@ class Outlet:
     """Takes the place of a stream, or of the followers of a task, that the other end has."""
 
     produce: Any = produce
+    generates: bool = False
+    closed: bool = False
+    has_sent: bool = False
 
     def __init__(self, answer: Answer, index: int, ahead: int, *, follows: bool = True) -> None:
         self._answer, self._index = answer, index
-        self.credits, self.follows, self._produced = ahead, follows, 0
-        self.generates = self.closed = self.has_sent = False
+        self._produced = 0
+        self.credits: int = ahead
+        self.follows: bool = follows
 
     def push(self, item: Any) -> None:
         """Send an item, whether there is room or not."""
@@ -230,8 +234,8 @@ class Proxy(RemoteCell):
 
     def __init__(self, link: MailLink, target: ActorRef[Any]) -> None:
         super().__init__(self._forward, link.system, f"/{link.system.name}{target.path}")
-        self.ref = ActorRef(target.path, target.incarnation, self)
-        self.mailbox = deque()  # nothing waits here
+        self.ref: ActorRef[Any] = ActorRef(target.path, target.incarnation, self)
+        self.mailbox: Any = deque()  # nothing waits here
         self._link = link
         self._target = target if target.incarnation is None else self.ref
 
@@ -274,11 +278,11 @@ class Proxy(RemoteCell):
     def cold_state(self) -> ColdState:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         """Who waits for the actor's end; from its first use on, the other end reports that."""
         if self.cold_state_made is None:
-            self.cold_state_made = ColdState()
+            self.cold_state_made: ColdState | None = ColdState()
             self.system.loop.call_soon(self._link.call, Call(self._ended), "join", self._target)
         return self.cold_state_made
 
     def _ended(self, outcome: Outcome, reason: Any) -> None:
         termination.close(self, reason if outcome == "value" else "was lost with its host")
-        self.state = STOPPED
+        self.state: int = STOPPED
         termination.tell_of_end(self)
