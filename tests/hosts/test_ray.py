@@ -47,6 +47,8 @@ class Probe(Actor[object]):
     """Replies where it runs. With a folder, it first signs there and waits for the file `go`."""
 
     async def on_receive(self, message: object) -> tuple[int, str]:
+        if message == "exit":
+            sys.exit()
         if isinstance(message, Path):
             (message / str(os.getpid())).touch()
             await until((message / "go").exists)
@@ -56,9 +58,9 @@ class Probe(Actor[object]):
 async def both_workers(workers: ActorRef[object], folder: Path) -> list[asyncio.Future[Any]]:
     """Make an ask run in each of two workers, until the file `go` exists."""
     await asyncio.to_thread(folder.mkdir)
-    asks = [workers.ask_nowait(folder) for _ in range(2)]
+    asks = [asyncio.ensure_future(workers.ask(folder)) for _ in range(2)]
     await until(lambda: len([*folder.iterdir()]) == 2)
-    return asks
+    return [*asks]
 
 
 @pytest.mark.timeout(900)
@@ -154,6 +156,14 @@ async def test_a_host_that_ray_calls_unavailable_is_killed_and_never_used_again(
         assert "temporarily unavailable" in caplog.text
         assert (await probe.ask("where"))[0] != pid
         await until(lambda: not lives(pid))
+
+
+@pytest.mark.ray
+async def test_a_handler_that_exits_ends_its_host() -> None:
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        probe = await system.spawn(Probe, dispatcher="ray")
+        with pytest.raises(AskLost):
+            await probe.ask("exit", timeout=60)
 
 
 @pytest.mark.ray

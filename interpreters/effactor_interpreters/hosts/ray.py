@@ -14,6 +14,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
+from threading import Thread, current_thread
 from typing import Any, final
 
 from typing_extensions import override
@@ -54,7 +56,13 @@ class EffactorHost(_End):
         """Be a host."""
         from effactor_interpreters.hosts.host import run_host  # it needs the extra
 
+        Thread(target=_end_with, args=[current_thread()], daemon=True).start()
         await run_host(self)
+
+
+def _end_with(loop_thread: Thread) -> None:
+    loop_thread.join()  # `sys.exit` in a handler ends only this thread, and Ray does not notice
+    os._exit(1)
 
 
 class _HomeEnd(_End):
