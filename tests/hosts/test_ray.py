@@ -159,6 +159,21 @@ async def test_a_host_that_ray_calls_unavailable_is_killed_and_never_used_again(
 
 
 @pytest.mark.ray
+async def test_a_host_that_is_lost_before_it_has_started_is_replaced() -> None:
+    actors = import_module("ray._private.state").actors
+    before = set(actors())
+    all_cpus = ray().util.placement_group([{"CPU": 2}] * 2)
+    assert all_cpus.wait(60)
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        spawned = asyncio.ensure_future(system.spawn(Probe, dispatcher="ray"))
+        await until(lambda: set(actors()) - before)
+        (waiting,) = map(ray().ActorID.from_hex, set(actors()) - before)
+        import_module("ray._private.worker").global_worker.core_worker.kill_actor(waiting, True)
+        ray().util.remove_placement_group(all_cpus)
+        assert await (await spawned).ask("where")
+
+
+@pytest.mark.ray
 async def test_a_handler_that_exits_ends_its_host() -> None:
     async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
         probe = await system.spawn(Probe, dispatcher="ray")
