@@ -153,10 +153,7 @@ class RayHosts(Hosts):
                     f"{self._options}, and the cluster has {self._ray.available_resources()} free; "
                     "add nodes, ask for less or for fewer hosts, or raise start_timeout"
                 ) from None
-            if (
-                isinstance(error, self._ray.exceptions.RayActorError)
-                and not error.actor_init_failed
-            ):
+            if getattr(error, "actor_init_failed", None) is False:  # a `RayActorError`
                 # Ray also chooses a node whose end it has yet to notice. The home tries again.
                 raise ConnectionError(f"RayHosts: a host was lost at its start: {error}") from None
             raise
