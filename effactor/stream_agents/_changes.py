@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from asyncio import sleep
 from collections import defaultdict
-from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
     from effactor.stream_agents._intake import Intake
     from effactor.stream_agents._timed_stores import TimedStore, Timing, Windowed
     from effactor.topics._broker import Batch
-    from effactor.topics._topic import Topic
 
 _POLL: Final = 0.002
 """Seconds between two looks at an entry whose answer an event waits for."""
@@ -39,7 +37,7 @@ class Changes(Handling):
     late: Store | None = None  # for which all its windows have closed
 
     def __init__(
-        self, event: Any, time: datetime, place: tuple[Any, Batch, int], source: str
+        self, event: Any, time: datetime, place: tuple[Any, Batch, int], source: str, origin: str
     ) -> None:
         """Begin. From now on, this task changes tables for this event.
 
@@ -47,29 +45,25 @@ class Changes(Handling):
             time: When it was received.
             place: The member that has taken it, its batch, and its number there.
             source: The way by which it has come. Events of one source are in order.
+            origin: Its consumer group and its topic, from `origin_of`.
         """
         self.event: Final = event
         self.time: Final = time
         self._place = place
         self.partition: Final[int] = place[1].partition
         self.source: Final = source
+        self.origin: Final = origin
         self.drafts: Final[defaultdict[Store, Draft]] = defaultdict(Draft)
         self.timings: Final[dict[Windowed, Timing]] = {}
         self.unreported: Final[list[str]] = []  # why, for each window that is given up
         self.is_alone: Final[bool] = current() is None
         super().__init__()
 
-    @cached_property
-    def origin(self) -> str:
-        """Its consumer group and its topic. These decide which keys are in which partition."""
-        topic = self.intake.topic
-        return _origin(self.intake, topic.parts[topic.topics.index(self._place[1].topic)])
-
     def reads(self, origin: str) -> bool:
         """Tell whether the app still handles events of an origin, and does not send them on."""
         loops: Any = self.intake.system.topics.loops  # not all of them are intakes
         last = (each for each in loops if getattr(each, "next", each) is None)
-        return any(origin == _origin(each, part) for each in last for part in each.topic.parts)
+        return any(origin == origin_of(each, name) for each in last for name in each.topic.topics)
 
     def tick(self, stores: list[TimedStore]) -> None:
         """Let it stand for the time that has passed in the tables of its group."""
@@ -82,10 +76,9 @@ class Changes(Handling):
     @override
     def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
-        prepare = self.intake.system.topics.broker.prepare
-        write = partial(Write, intake=self.intake, origin=self.origin)
+        prepare, intake, origin = self.intake.system.topics.broker.prepare, self.intake, self.origin
         return [
-            Output(prepare(store.changelog, entry, key), write(store, key, entry))
+            Output(prepare(store.changelog, entry, key), Write(store, key, entry, intake, origin))
             for store in self.drafts
             for key, entry in store.new_entries(self).items()
         ]
@@ -96,8 +89,9 @@ class Changes(Handling):
             return
         if self._sent is None:
             self._sent = self.check()
-            before = [write.store.send(write) for _, write in self._sent]
-            self._awaited = [write for write in before if write.origin != self.origin]
+            for _, write in self._sent:
+                if (before := write.store.send(write)).origin != self.origin:
+                    self._awaited = *self._awaited, before
         if self._awaited:
             return
         self.outputs += self._sent
@@ -139,7 +133,9 @@ class Changes(Handling):
         super().forget()
 
 
-def _origin(intake: Intake, topic: Topic[Any]) -> str:
+def origin_of(intake: Intake, name: str) -> str:
+    """Describe a group and one of its topics. These decide which keys are in which partition."""
+    topic = intake.topic.parts[intake.topic.topics.index(name)]
     partitions = intake.system.topics.broker.count_partitions(topic)
     return f"{intake.group} from {topic.name}[{partitions}]"
 

@@ -41,7 +41,7 @@ from uuid import uuid4
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable
-from effactor.stream_agents._changes import Changes, last_entries
+from effactor.stream_agents._changes import Changes, last_entries, origin_of
 from effactor.stream_agents._clocks import TICK, UNKNOWN, keep_time
 from effactor.stream_agents._handling import Handling, Listed, agents_event
 from effactor.stream_agents._replies import Asks
@@ -108,6 +108,7 @@ class Intake:
         self.system: Final = topic.app.connected().system
         self._clock, self._lease = self.system.time, topic.app.lease
         self._has_tables = bool(topic.app.tables)
+        self._origins: dict[str, str] = {}  # by topic, as they were at its last batch
 
         # The stages of `group_by` and `through`.
         self.next: Intake | None = None  # which takes what is sent on from here
@@ -204,6 +205,7 @@ class Intake:
             if batch is not None:
                 self._members = self._members[turn:] + self._members[:turn]
                 self._aside.append(Taken(member, batch))
+                self._origins[batch.topic] = origin_of(self, batch.topic)
                 return True
         return False
 
@@ -235,7 +237,8 @@ class Intake:
         outer = None if self.is_kept else agents_event()
         if self._has_tables:
             place, source = (member, batch, number), self.source + batch.topic
-            event: Handling = Changes(message, self.system.world.now(), place, source)
+            now, origin = self.system.world.now(), self._origins[batch.topic]
+            event: Handling = Changes(message, now, place, source, origin)
         else:
             event = Handling()
         event.intake, event.number, event.outer = self, self.taken, outer

@@ -202,7 +202,8 @@ class Store:
         Returns:
             The write of its key before it that has no answer yet, or else itself.
         """
-        pending = self._pending.setdefault(write.key, _Pending(self.entries.get(write.key), write))
+        if (pending := self._pending.get(write.key)) is None:
+            pending = self._pending[write.key] = _Pending(self.entries.get(write.key), write)
         before, pending.last = pending.last, write
         self.put(write.key, write.entry)
         return before

@@ -348,9 +348,10 @@ class Cluster:
     def check(self, record: Record) -> Record:
         """Return a record, unless Kafka would refuse it, as far as that is known."""
         name, size = record.topic.name, record.size
-        until, why = self._refused.get(_likeness(record), (0, ""))
-        if why and monotonic() < until:
-            raise Unencodable(f"{size} bytes", why)
+        if self._refused:
+            until, why = self._refused.get(_likeness(record), (0, ""))
+            if why and monotonic() < until:
+                raise Unencodable(f"{size} bytes", why)
         if (known := self.topics.get(name)) is None:
             check_name(record.topic)
         elif record.partition is not None and record.partition >= known.partitions:

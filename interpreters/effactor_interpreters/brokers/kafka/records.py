@@ -49,8 +49,10 @@ class Record(NamedTuple):
     @property
     def size(self) -> int:
         """A little more than its bytes at the server."""
-        headers = [len(it) + len(data or "") + 8 for it, data in self.all_headers()]
-        return len(self.value or "") + len(self.key or "") + sum(headers) + 200
+        size = len(self.value or "") + len(self.key or "") + 200
+        for name, data in self.all_headers():
+            size += len(name) + len(data or "") + 8
+        return size
 
     def all_headers(self) -> list[tuple[str, Any]]:
         """Return the headers as they are written."""
