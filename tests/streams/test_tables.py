@@ -17,7 +17,7 @@ from worlds import Simulated, in_one_of_each
 from effactor import ActorSystem
 from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, hopping, tumbling
-from effactor.stream_agents._changes import Changes, last_entries
+from effactor.stream_agents._changes import Changes, last_entries, origin_of
 from effactor.stream_agents._tables import Tables
 from effactor.streams._joins import Both
 from effactor.topics import topic
@@ -51,7 +51,8 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
     intake.topic = SimpleNamespace(topics=["events"], parts=[topic("events", object, partitions=9)])
     member, batch = SimpleNamespace(give_up=give_up), Batch("events", partition, 0, [], 0, 0)
-    changes = Changes(event, system.world.now(), (member, batch, 0), source)
+    origin = origin_of(intake, "events")
+    changes = Changes(event, system.world.now(), (member, batch, 0), source, origin)
     changes.intake, changes.number, intake.handled = intake, 1, 0
     return changes
 
