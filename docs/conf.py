@@ -82,7 +82,8 @@ suppress_warnings = ["ref.python"]
 _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_extensions"]
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
-    *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID", "datetime", "timedelta"),
+    *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID"),
+    *("datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.

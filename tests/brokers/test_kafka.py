@@ -14,7 +14,7 @@ import subprocess
 import sys
 import threading
 from collections import Counter
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial, wraps
 from struct import pack
@@ -37,7 +37,7 @@ from effactor.stream_agents import App, StreamT
 from effactor.topics import Prefix, Subscription, topic
 from effactor.topics._broker import Output
 from effactor_interpreters.brokers.kafka import cluster, consumer_group
-from effactor_interpreters.brokers.kafka.cluster import Cluster
+from effactor_interpreters.brokers.kafka.cluster import Cluster, poll
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -321,8 +321,7 @@ async def test_a_worker_gets_the_same_partitions_of_equal_topics(at: Kafka) -> N
     names = [f"{at.name}-{number}" for number in range(4)]
     for name in names:
         await at.create(name, 2)
-    for _ in range(2):
-        app = App(at.name, broker=at.broker())
+    for app in [App(at.name, broker=at.broker()) for _ in range(2)]:
 
         @app.agent(app.topic(*names), name="reads")
         async def _(events: StreamT[Any]) -> None:
@@ -330,13 +329,13 @@ async def test_a_worker_gets_the_same_partitions_of_equal_topics(at: Kafka) -> N
                 pass
 
         await at.start(app)
-    held: list[tuple[str, int]] = []
-    while len(held) != 8 or len({worker for worker, _ in held}) != 2:
-        group = await at.ask("describe_consumer_groups", [f"{at.name}-reads"])
-        assigned = [(it.client_id, it.assignment.topic_partitions) for it in group.members]
-        held = [(worker, place.partition) for worker, its in assigned for place in its]
+    held: list[tuple[str, list[Any]]] = []  # of each consumer: a worker has one for each topic
+    while [len(places) for _, places in held] != [1] * 8:
         await asyncio.sleep(0.05)
-    assert len(set(held)) == 2
+        with suppress(kafka.KafkaException):  # nobody has joined yet
+            group = await at.ask("describe_consumer_groups", [f"{at.name}-reads"])
+            held = [(it.client_id, it.assignment.topic_partitions) for it in group.members]
+    assert len({(worker, place.partition) for worker, (place,) in held}) == 2
 
 
 @live
@@ -390,6 +389,9 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
     at: Kafka, caplog: pytest.LogCaptureFixture
 ) -> None:
     await at.create(at.name)
+    records = [kafka.Message(at.name)] * 1000  # Python calls methods otherwise in code that is hot
+    for _ in range(20):
+        poll(SimpleNamespace(consume=lambda *_: records))
     odd = [("effactor-key", "int"), ("effactor-type", b"\xff"), ("Faust-Ag-ReplyTo", None)]
     odd += [("hop", b"1"), ("hop", b"2")]
     large = b"x" * 1_500_000  # which its topic takes only compressed

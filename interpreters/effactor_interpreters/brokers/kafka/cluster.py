@@ -20,6 +20,7 @@ from contextvars import Context
 from functools import partial
 from itertools import groupby
 from math import inf
+from operator import methodcaller
 from threading import Thread
 from time import monotonic
 from types import SimpleNamespace
@@ -75,7 +76,7 @@ class Cluster:
         self.settings: Final = settings
         self._server = f"Kafka at {settings.servers}"
         # Kafka sorts members by this id, so a process gets the same partitions of equal topics.
-        self._id = f"effactor-{uuid4().hex[:12]}"
+        self._client_id = f"effactor-{uuid4().hex[:12]}"
         self.loop: Final = asyncio.get_running_loop()
         self.timeout: Final[float] = min(settings.patience, 8)  # of one request
         self.interval: Final[float] = self.timeout / 4  # between two looks at a topic
@@ -94,7 +95,7 @@ class Cluster:
     def _client(self, kind: Any, defaults: dict[str, Any], fixed: dict[str, Any]) -> Any:
         """Make a client. The user's settings replace the *defaults*, but not the *fixed* ones."""
         logger = SimpleNamespace(log=self._log)
-        ours = {"client.id": self._id, "reconnect.backoff.max.ms": 1000, "logger": logger}
+        ours = {"client.id": self._client_id, "reconnect.backoff.max.ms": 1000, "logger": logger}
         fixed = fixed | {"bootstrap.servers": self.settings.servers, "error_cb": self._troubled}
         config = ours | defaults | dict(self.settings.config) | fixed
         try:
@@ -416,9 +417,12 @@ def _likeness(record: Record) -> object:
 def poll(consumer: Any) -> tuple[list[Any], list[Any]]:
     """Return the next records, and apart from them the errors and the ends of partitions."""
     found = consumer.consume(2000, 0) or [it for it in [consumer.poll(TICK)] if it is not None]
+    # For a bad name, `headers` returns with an error set. A direct call in a hot loop does not
+    # check for that, and the error would be raised somewhere later.
+    headers = methodcaller("headers")
     for record in found:
         try:
-            record.headers()
+            headers(record)
         except (SystemError, UnicodeDecodeError):
             record.set_headers([])  # another call would return a damaged list
             place = f"{record.topic()}/{record.partition()}/{record.offset()}"
