@@ -59,7 +59,7 @@ class MemoryBroker(Broker):
     ) -> None:
         check_choice("MemoryBroker", "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
-        self.capacity = count("MemoryBroker", "capacity", capacity)
+        self.capacity: int = count("MemoryBroker", "capacity", capacity)
         self._encode = encode
         self._listeners: tuple[Listener, ...] = ()
         self._loop: asyncio.AbstractEventLoop | None = None  # of its systems

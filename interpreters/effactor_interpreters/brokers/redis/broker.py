@@ -122,7 +122,7 @@ class RedisBroker(Broker):
     ) -> None:
         """Create the broker. The first system that uses it connects to the server."""
         where = "RedisBroker"
-        self.capacity = count(where, "capacity", capacity)
+        self.capacity: int = count(where, "capacity", capacity)
         check_choice(where, "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
         number(where, "patience", patience, least=0.1)
