@@ -94,7 +94,7 @@ class Changes(Handling):
                     self._awaited = *self._awaited, before
         if self._awaited:
             return
-        self.outputs += self._sent
+        self.outputs.extend(self._sent)
         self.is_over = True
         for store, timing in self.timings.items():
             if self.drafts[store].changed():
