@@ -83,7 +83,7 @@ _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_e
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID"),
-    *("datetime", "timedelta", "tzinfo"),
+    *("Client", "datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.
