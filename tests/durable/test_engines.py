@@ -225,8 +225,10 @@ async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps(engine
     await engine.suspend(holding)
     async with engine.outsider() as other:
         assert SEEN == []
-        assert await other.cancel(engine.id, force=True)  # it is not stuck
-        await engine.suspend(holding, at="signal 'undone'")
+        assert await other.cancel(engine.id)
+        async with engine.process(holding) as durable:
+            await engine.waits(durable, "signal 'undone'")
+            assert await other.cancel(engine.id, force=True)  # not stuck: its finaliser goes on
         assert len(SEEN) == 1
         with pytest.raises(RunCancelled):
             await engine.finish(holding, signals="undone")

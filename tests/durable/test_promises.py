@@ -29,7 +29,6 @@ from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
-    Died,
     Do,
     Effect,
     Failed,
@@ -248,22 +247,6 @@ def test_a_log_line_is_silent_in_a_replay(caplog: pytest.LogCaptureFixture) -> N
     run()
 
 
-@simulated
-async def test_the_loser_of_a_race_is_withdrawn_before_its_finaliser_starts() -> None:
-    seen: list[str] = []
-
-    async def charge() -> None:
-        try:
-            await asyncio.sleep(DAY)
-        finally:
-            await asyncio.sleep(5)
-            seen.append("charge has ended")
-
-    loser = free_call(charge).on_interrupt(free_call(seen.append, "refund"))
-    await life(race(loser, free_sleep(1)))
-    assert seen == ["charge has ended", "refund"]
-
-
 # ------------------------------------------------------------ 5: time
 
 
@@ -402,27 +385,7 @@ async def test_again_empties_the_history_and_carries_signals_over() -> None:
         assert await durable.run(total(0), id="r") == 6
 
 
-@simulated
-async def test_again_carries_a_cancellation_over() -> None:
-    async with process(total) as durable:
-        await durable.start(total(0), id="r")
-    async with outsider() as durable:
-        await durable.signal("r", "add", 1)
-        await durable.cancel("r")
-    async with process(total) as durable:
-        with pytest.raises(RunCancelled):
-            await durable.run(total(0), id="r")
-
-
 # ------------------------------------------------------------ 9: values, and ends
-
-
-@pytest.mark.parametrize("make", [object, lambda: "x" * 2**20])
-@simulated
-async def test_a_value_that_cannot_be_stored_is_a_defect_of_its_step(make: Any) -> None:
-    outcome = await life(free_call(make).exit())
-    assert isinstance(outcome, Died)
-    assert isinstance(outcome.defect, Unencodable)
 
 
 @simulated

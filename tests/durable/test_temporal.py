@@ -6,6 +6,7 @@ import asyncio
 import socket
 import subprocess
 import sys
+from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,7 +14,11 @@ import pytest
 from lives import DAY, Book, Engine, Read, as_main, process, simulated, slow, ticking, until
 from temporal_node import new_temporal
 from temporal_servers import connected
-from temporalio.client import WorkflowExecutionStatus
+from temporalio import activity
+from temporalio.client import Client, WorkflowExecutionStatus
+from temporalio.service import RetryConfig
+from temporalio.worker import ActivityInboundInterceptor, Interceptor
+from typing_extensions import override
 
 from durable_shop import ACTORS, place
 from effactor import (
@@ -31,7 +36,7 @@ from effactor import (
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
-from effactor_interpreters.durable import workflow
+from effactor_interpreters.durable import temporal, workflow
 from orders import Order
 
 if TYPE_CHECKING:
@@ -42,8 +47,8 @@ ORDERS = Path(__file__).parents[2] / "docs/examples/checkout/orders.jsonl"
 
 
 @pytest.fixture
-def engine(temporal_server: TemporalNode) -> Engine:
-    return Engine(temporal_server.new_url(), {})
+def engine(temporal_server: TemporalNode, tmp_path: Path) -> Engine:
+    return Engine(temporal_server.new_url(), {"store": tmp_path / "shop.db"})
 
 
 async def events_of(engine: Engine) -> list[Any]:
@@ -99,9 +104,8 @@ def length(text: str) -> int:
 async def test_steps_that_temporal_would_not_take_at_once_are_held_back(engine: Engine) -> None:
     assert await engine.finish(wide, 6, 900_000) == 5_400_000
     engine.id += " many"
-    async with process(
-        wide, path=await connected(engine.where, no_remote_activities=True), queue="idle"
-    ) as durable:
+    client = await connected(engine.where, no_remote_activities=True)
+    async with process(wide, path=client, queue="idle", **engine.options) as durable:
         await durable.start(wide(2100, 0), id=engine.id)
         handle = (await connected(engine.where)).get_workflow_handle(engine.id)
 
@@ -170,12 +174,11 @@ def test_the_crash_sweep_names_a_function_that_cannot_travel() -> None:
     assert crash_sweep(wide(1, 1), temporal=True).ok
 
 
-async def test_a_run_whose_actor_no_worker_has_is_stuck(engine: Engine, tmp_path: Path) -> None:
+async def test_a_run_whose_actor_no_worker_has_is_stuck(engine: Engine) -> None:
     main = as_main(free_ask(virtual(Book, "b"), Read()))
     async with ActorSystem() as system, Durable(system, engine.where, [main]) as durable:
         with pytest.raises(RunStuck, match="book"):
             await ticking(durable.run(main(), id=engine.id))
-    engine.options["store"] = tmp_path / "shop.db"
     assert await engine.finish(main) == []
 
 
@@ -188,6 +191,83 @@ async def test_the_end_of_the_system_suspends_the_runs(engine: Engine) -> None:
         await system.shutdown()
         with pytest.raises(RunSuspended):
             await running
+
+
+async def test_a_worker_without_a_store_for_its_actors_is_refused(engine: Engine) -> None:
+    with pytest.raises(ValueError, match="persistent actors need store="):
+        async with process(path=engine.where):
+            pass
+
+
+async def test_a_client_starts_a_run_and_learns_why_it_was_terminated(engine: Engine) -> None:
+    async with engine.outsider(order) as client:
+        await client.start(order("tea"), id=engine.id)
+        handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+        await handle.terminate("a detail", reason="too long")
+        status = await client.status(engine.id)
+    assert (status.state, status.reason) == ("cancelled", "too long")
+    with pytest.raises(RunCancelled):
+        await engine.finish(order, "tea")
+
+
+async def test_a_run_is_not_stuck_because_an_older_worker_lacks_its_program(engine: Engine) -> None:
+    client = await connected(engine.where)
+    async with ActorSystem() as system, engine.process(wide):
+        new: Any = Durable(system, engine.where, [order])
+        await new.start(order("tea"), id=engine.id)
+        await until(lambda: new.runs("stuck"))
+        found = await client.get_workflow_handle(engine.id).describe()
+        assert await new._temporal._trouble(found, 1) == ""  # what `run` asks while it waits
+
+
+async def test_a_signal_that_cannot_be_decoded_is_reported(engine: Engine) -> None:
+    async with engine.process(order) as durable:
+        await durable.start(order("tea"), id=engine.id)
+        await engine.waits(durable, "signal 'ok'")
+        await (await connected(engine.where)).get_workflow_handle(engine.id).signal("ok", b"?")
+        with pytest.raises(RunStuck, match="cannot be decoded"):
+            await ticking(durable.run(order("tea"), id=engine.id))
+
+
+ATTEMPTS: list[int] = []
+
+
+def note_attempt() -> None:
+    ATTEMPTS.append(activity.info().attempt)
+
+
+async def test_a_worker_that_was_paused_does_not_begin_a_step_that_is_stored(
+    engine: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(workflow, "_SILENCE", timedelta(seconds=1))
+    resumed, ended = asyncio.Event(), asyncio.Event()
+
+    class Paused(ActivityInboundInterceptor):
+        @override
+        async def execute_activity(self, input: Any) -> Any:
+            if activity.info().attempt > 1:
+                return await super().execute_activity(input)
+            try:
+                await resumed.wait()
+                return await super().execute_activity(input)
+            finally:
+                ended.set()
+
+    class Pausing(Interceptor):
+        @override
+        def intercept_activity(self, next: Any) -> Paused:
+            return Paused(next)
+
+    @program
+    def main() -> Do[None]:
+        yield from free_call(note_attempt)
+
+    client = await connected(engine.where, interceptors=[Pausing()])
+    async with process(main, path=client, queue=engine.id, **engine.options) as durable:
+        await ticking(durable.run(main(), id=engine.id))
+        resumed.set()
+        await ended.wait()
+    assert 1 not in ATTEMPTS
 
 
 async def test_an_id_of_another_queue_is_refused(engine: Engine) -> None:
@@ -206,7 +286,7 @@ async def test_a_wrong_address_or_namespace_is_said_at_once(engine: Engine) -> N
             (engine.where.replace("default", "typo"), "typo is not found"),
         ):
             with pytest.raises(StoreFailed, match=words):
-                async with process(path=where):
+                async with process(path=where, **engine.options):
                     pass
 
 
@@ -250,12 +330,17 @@ def test_what_an_imported_program_uses_travels_too() -> None:
 
 
 @pytest.mark.slow
-async def test_a_server_that_is_lost_ends_the_wait_and_the_worker() -> None:
+async def test_a_server_that_is_lost_ends_the_wait_and_the_worker(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def lose(server: TemporalNode) -> None:
-        async with process(order, path=server.new_url()) as durable:
+        brief = RetryConfig(max_elapsed_time_millis=1000)
+        client = await Client.connect(server.address, retry_config=brief)
+        async with process(order, path=client, queue="q", store=tmp_path / "s.db") as durable:
             running = asyncio.ensure_future(durable.run(order("tea"), id="r"))
             await until(durable.runs)
             server.stop()
+            monkeypatch.setattr(temporal, "PATIENCE", 1.0)  # for the end of the worker
             await running
 
     with new_temporal() as server, pytest.raises(StoreFailed, match="temporal://127.0.0.1"):  # noqa: RUF043

@@ -43,14 +43,13 @@ async def test_killed_workers_cause_no_wrong_result(
                 worker.kill()
                 return
 
-    async with process(rounds, path=url) as durable:
-        for run, each in enumerate(ids):
-            await durable.start(rounds(run, kills), id=each)
     try:
         for _ in range(2):
             await start_worker()
         async with ActorSystem() as system:
-            durable = Durable(system, url, [])
+            durable = Durable(system, url, [rounds])
+            for run, each in enumerate(ids):
+                await durable.start(rounds(run, kills), id=each)
             for round_ in range(kills):
                 await asyncio.gather(*(durable.signal(each, "go") for each in ids))
                 await until(lambda: round_ in busy)  # noqa: B023 - it is awaited at once
@@ -67,7 +66,7 @@ async def test_killed_workers_cause_no_wrong_result(
             worker.stdin.close()
         await asyncio.gather(*readers)
 
-    async with process(rounds, path=url) as durable:
+    async with process(rounds, path=url, store=postgres_url) as durable:
         for run, each in enumerate(ids):
             assert await durable.run(rounds(run, kills), id=each) == list(range(kills))
     async with ActorSystem(store=postgres_url) as system:

@@ -281,6 +281,14 @@ class Proxy:
         writer.close()
 
 
+async def test_any_name_and_any_id_can_be_stored(postgres_url: str) -> None:
+    long = "".join(new_name() for _ in range(300))
+    texts = "a\0b", "a\0c", "\udc80", f"{long}a", f"{long}b", long[:1290], "\U0001f600" * 400
+    async with ActorSystem(store=postgres_url) as system:
+        for name in texts:
+            assert [await add(system, each, name) for each in texts * 2] == [*range(1, 8)] * 2
+
+
 async def test_a_commit_whose_answer_is_lost_counts_once(
     postgres_server: PostgresNode, postgres_url: str
 ) -> None:

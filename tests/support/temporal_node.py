@@ -31,6 +31,9 @@ _SETTINGS: Final = (
     "matching.numTaskqueueReadPartitions=1",
     "matching.numTaskqueueWritePartitions=1",
     'history.timerProcessorMaxTimeShift="10ms"',  # or a timer takes at least a second
+    'history.workflowIdReuseMinimalInterval="0s"',  # or so does each `Again`
+    # Or a task can go to a worker that has just left, and wait for its timeout of 10 s.
+    "frontend.enableCancelWorkerPollsOnShutdown=true",
 )
 
 

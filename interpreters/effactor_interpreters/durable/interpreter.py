@@ -63,7 +63,7 @@ class Durable:
     `cancel`, `check` and `prune` also work without entering, from any process.
 
     On Temporal (extra `temporal`), entering starts a worker, and any number of processes may enter.
-    The guide has a table of what differs there.
+    `start` works without entering, too. The guide has a table of what differs there.
 
     Args:
         system: The actor system that performs the steps.
@@ -177,7 +177,8 @@ class Durable:
     async def _start(self, where: str, program: object, run: str) -> Driver | None:
         _check_id(where, run)
         call = self._programs.call_of(where, program, self._system.world.identity())
-        if self._exits is None or self._system.closing:
+        needs_worker = where == "run" or self._temporal is None
+        if (self._exits is None and needs_worker) or self._system.closing:
             raise RuntimeError(
                 f'{where}: this Durable is not open; call it inside of "async with '
                 'ActorSystem() as system, Durable(system, ...) as durable"'
@@ -291,6 +292,9 @@ class Durable:
         await self._suspend()  # what remains if leaving was cancelled
         if (store := self._store) is not None:
             await store.start()
+        elif any(each.__effactor_persistent__ for each in self._system.activations.factories):
+            # Each run whose step came to this worker would fail for good.
+            raise ValueError('Durable: persistent actors need store="postgresql://..." on Temporal')
         async with AsyncExitStack() as exits:
             if self._temporal is None:
                 await self._lock(exits)

@@ -21,7 +21,7 @@ from temporalio import activity, workflow
 from temporalio.api.workflowservice import v1 as service
 from temporalio.client import Client, WorkflowFailureError, WorkflowHandle, WorkflowQueryFailedError
 from temporalio.common import RawValue, WorkflowIDReusePolicy
-from temporalio.exceptions import WorkflowAlreadyStartedError
+from temporalio.exceptions import ApplicationError, WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import Replayer, Worker
 
@@ -53,6 +53,7 @@ _URL: Final = re.compile(r"temporal://([\w.:\[\]-]+)/([\w.-]+)/([\w.-]+)")
 _SOON: Final = 5.0  # seconds for a connection, and for the answer of a worker
 # By Temporal's number of the status. A terminated run counts as cancelled; the others have failed.
 _STATES: Final[dict[Any, State]] = {1: "running", 2: "succeeded", 4: "cancelled", 5: "cancelled"}
+_TERMINATED: Final = 5
 _UNLUCKY: Final = 3  # attempts of a workflow task that may fail because its worker is only slow
 
 
@@ -145,8 +146,8 @@ class Temporal:
         finally:
             with suppress(TimeoutError):  # without its server, a worker does not end
                 await asyncio.wait_for(worker.shutdown(), PATIENCE / 2)
-            if running.cancel() or running.exception():
-                LOG.error("the worker of %s has failed; other workers go on", self._path)
+            if error := "it does not end" if running.cancel() else running.exception():
+                LOG.error("the worker of %s has failed: %r; other workers go on", self._path, error)
 
     # ------------------------------------------------------------ runs
 
@@ -185,7 +186,7 @@ class Temporal:
                     raise RunStuck(run, reason)
                 pause = min(2 * pause, PATIENCE)
         except WorkflowFailureError as error:
-            details = getattr(error.cause, "details", ())
+            details = error.cause.details if isinstance(error.cause, ApplicationError) else ()
             return json.dumps(details[0]) if details else self._values.dumps(Interrupted())
         finally:
             _ = ended.cancel() or ended.exception()
@@ -216,13 +217,13 @@ class Temporal:
         found, waits = await self._ask(run, Handle.describe), list[str]()
         state, reason = _STATES.get(found.status, "failed"), await self._trouble(found, 0)
         try:
-            if state == "failed":
+            if state == "failed" or found.status == _TERMINATED:
                 await self._ask(run, Handle.result)
             elif state == "running" and asks_worker and not reason:
                 with suppress(StoreFailed):
                     waits = await self._ask(run, lambda it: it.query("waits"), _SOON)
         except (WorkflowFailureError, WorkflowQueryFailedError) as error:
-            reason = str(error.__cause__) if state == "failed" else _misfit_in(str(error))
+            reason = str(error.__cause__) if state != "running" else _misfit_in(str(error))
         state = "stuck" if reason and state == "running" else state
         times = found.start_time, found.close_time or found.start_time
         call = await found.memo_value("call", found.workflow_type)
@@ -248,6 +249,10 @@ class Temporal:
                 text = event.workflow_task_failed_event_attributes.failure.message
                 if text or event.HasField("workflow_task_completed_event_attributes"):
                     failure = text if event.event_time.ToNanoseconds() / 1e9 > since else ""
+        # In a deploy, a worker with other code may have said so. Not for all failures, because a
+        # replay leaves out the task that has failed.
+        if since and re.search("Nondeterminism error|is not among the programs", failure):
+            return await self._misfit(found.id)
         return _misfit_in(failure) or (failure if attempt > _UNLUCKY else "")
 
     async def _misfit(self, run: str) -> str:

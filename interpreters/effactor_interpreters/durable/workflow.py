@@ -15,6 +15,7 @@ would pass our modules through, and check nothing.
 # Temporal reads the annotations, so they are no strings.
 
 import asyncio
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from datetime import timedelta
@@ -67,14 +68,17 @@ def _once(write: Callable[..., None], *arguments: object) -> None:
 
 async def perform(performer: Performer, travel: Travel, key: str, step: RawValue) -> RawValue:
     """Perform a step, with heartbeats."""
-    task = None
+    task, info = None, activity.info()
+    if time.time() - info.started_time.timestamp() > _SILENCE.total_seconds() / 2:
+        # This worker was paused or blocked. If the step has been done or undone since, this raises.
+        await activity.client().get_async_activity_handle(task_token=info.task_token).heartbeat()
     try:
         task = asyncio.create_task(performer.perform(key, travel.loads(text_in([step]))))
         while not (await asyncio.wait([task], timeout=BEAT))[0]:
             activity.heartbeat()
         return raw(task.result())
     except (Undecodable, UnknownClassError) as error:
-        raise RunStuck(str(activity.info().workflow_id), str(error)) from None
+        raise RunStuck(str(info.workflow_id), str(error)) from None
     finally:
         while task is not None and not task.done():  # its finaliser must not overtake it
             _ = task.cancelling() or task.cancel()

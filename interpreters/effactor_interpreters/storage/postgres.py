@@ -18,6 +18,7 @@ from __future__ import annotations
 import asyncio
 import re
 from contextlib import suppress
+from hashlib import sha256
 from typing import Any, Final
 
 from effactor._arguments import imported
@@ -26,6 +27,7 @@ from effactor.errors import StoreFailed
 PATIENCE: Final = 10.0
 """Seconds for one statement, with all its repetitions."""
 _CONNECTIONS: Final = 10
+_LONGEST_KEY: Final = 1300  # bytes; an index takes about 2,700 for name and id together
 _URL: Final = re.compile(
     r"postgres(?:ql)?://(?:[^][@/?#\x80-\U0010ffff]*@)?"  # user and password
     r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+(?![^,/?]))*(?:/[\w.%-]*)?)"  # hosts and database
@@ -56,6 +58,14 @@ def name_of(where: str, url: str) -> str:
     )
 
 
+def _key(text: str) -> str:
+    """Stand in for a name or id that Postgres refuses: with a NUL, or too long for an index."""
+    data = text.encode(errors="surrogatepass")
+    if text.isprintable() and len(data) <= _LONGEST_KEY:
+        return text
+    return f"{text[:100]!a}\t{sha256(data).hexdigest()}"  # by the tab, no other key equals it
+
+
 class Postgres:
     """Has the methods of `Database` for persistent actors. All errors are `StoreFailed`."""
 
@@ -74,7 +84,7 @@ class Postgres:
         """Return the version, the state, and the message and reply that this id had before."""
         query = """SELECT version, state, message, body FROM effactor_actors a
             LEFT JOIN effactor_replies r ON r.name = a.name AND id = $2 WHERE a.name = $1"""
-        return await self._row(query, name, id_) or (0, None, None, None)
+        return await self._row(query, _key(name), _key(id_)) or (0, None, None, None)
 
     async def save(self, name: str, version: int, state: str, reply: tuple[Any, ...]) -> bool:
         """Store a state and a reply, unless *version* is not the latest any more."""
@@ -82,7 +92,7 @@ class Postgres:
             ON CONFLICT (name) DO UPDATE SET version = $2 + 1, state = $3 WHERE a.version = $2
             RETURNING 1)
             INSERT INTO effactor_replies SELECT $1, $4, $5, $6, $7 FROM won RETURNING 1"""
-        return bool(await self._row(change, name, version, state, *reply))
+        return bool(await self._row(change, _key(name), version, state, _key(reply[0]), *reply[1:]))
 
     async def prune(self, until: float) -> bool:
         """Delete some of the replies up to this time; return whether there were any."""
