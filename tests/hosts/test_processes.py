@@ -103,6 +103,26 @@ async def main():
     assert done.stdout.endswith("no child\n"), done.stderr
 
 
+def test_a_host_has_the_options_of_python_and_no_input_and_its_end_is_noticed(
+    tmp_path: Path,
+) -> None:
+    main = """
+class Caller(Actor[object]):
+    def on_receive(self, message):
+        return message()
+
+async def main():
+    async with ActorSystem() as system:
+        ref = await system.spawn(Caller, dispatcher="process")
+        print(await ref.ask(lambda: (sys.warnoptions, sys.stdin.read())))
+        for end in sys.exit, lambda: os._exit(1) if os.fork() else signal.pause():
+            [error] = await asyncio.gather(ref.ask(end), return_exceptions=True)
+            print(type(error).__name__, await ref.ask(int))
+"""
+    done = run(script(tmp_path, main + GUARD))
+    assert done.stdout == "(['error'], '')\nAskLost 0\nAskLost 0\n", done.stderr
+
+
 def test_a_host_that_computes_for_ever_ends_when_its_home_is_killed(tmp_path: Path) -> None:
     main = """
 async def main():

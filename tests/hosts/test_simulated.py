@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from effort import scaled
 from host_engines import link_of
-from placed_actors import Add, Counter, Do, Hooked
+from placed_actors import Account, Add, Counter, Do, Hooked
 
 from effactor import Actor, ActorSystem, AskFailed, free_spawn, pool
 from effactor.interpreters import Faults, ProcessHosts, Simulation, dry_run, explore, simulate
@@ -113,3 +113,46 @@ def test_an_actor_that_keeps_its_children_cannot_be_placed() -> None:
 
 def test_a_dry_run_lists_the_spawn_and_starts_no_host() -> None:
     assert "spawn" in str(dry_run(free_spawn(Counter, "a", dispatcher="process")))
+
+
+def test_a_host_that_ends_during_a_restart_costs_no_mail(caplog: pytest.LogCaptureFixture) -> None:
+    class Slow(Counter):
+        def on_restart(self, error: BaseException) -> None:
+            self.total = 10
+
+        async def on_started(self) -> None:
+            await asyncio.sleep(2)
+
+    async def scenario(sim: Simulation) -> list[int]:
+        ref = await sim.system.spawn(Slow, "a", dispatcher="process")
+        await ref.tell(Do(lambda _: asyncio.sleep(9)))
+        waiting = [ref.ask_nowait(Add(1)) for _ in range(2)]
+        for _ in range(2):
+            await asyncio.sleep(1)
+            link_of(sim.system, "/a").kill()
+        return await asyncio.gather(*waiting)
+
+    assert passes(scenario) == [11, 12]
+    assert "the restart of" not in caplog.text
+
+
+def test_a_host_that_ends_between_a_reply_and_its_saving_leaves_the_stored_state() -> None:
+    async def scenario(sim: Simulation) -> int:
+        async with ActorSystem(dispatchers={"far": ProcessHosts(1)}, store="actors.db") as system:
+            ref = await system.spawn(Account, "ada")
+            await ref.ask(Add(5))
+            link = link_of(system, "/ada")
+            forward = link.forward
+
+            def end_and_kill(end: Any, *outcome: Any) -> None:
+                end(*outcome)
+                link.kill()
+
+            def forward_once(end: Any, *what: Any) -> Any:
+                return forward(partial(end_and_kill, end), *what)
+
+            link.forward = forward_once
+            await asyncio.gather(ref.ask(Add(1)), return_exceptions=True)
+            return await ref.ask(Add(0))
+
+    assert passes(scenario) == 5

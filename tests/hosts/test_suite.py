@@ -5,6 +5,7 @@
 
 import asyncio
 import threading
+from collections.abc import AsyncIterator
 from functools import partial
 from typing import Any
 
@@ -395,6 +396,30 @@ async def test_what_cannot_travel_fails_only_its_message(system: ActorSystem) ->
         await ref.ask(Do(lambda _: Broken()))
     assert await ref.ask(Add(1)) == 2
     assert ["cannot be sent" in letter.reason for letter in system.dead_letters] == [True]
+
+
+class Locks(Counter):
+    async def on_receive(self, message: Any) -> AsyncIterator[object]:
+        yield threading.Lock()
+        yield 1
+
+
+@on_hosts
+async def test_an_item_that_cannot_travel_fails_only_its_stream(system: ActorSystem) -> None:
+    far: Any = (await placed(system, Locks))[0]
+    near: Any = await system.spawn(Locks)
+
+    async def read(ref: Any) -> None:
+        await ref.ask(Add(1))
+        async for _ in ref.ask_stream("locks"):
+            pass
+
+    with pytest.raises(TypeError, match="cannot be sent"):
+        await read(far)
+    assert await far.ask(Add(0)) == 1
+    with pytest.raises(TypeError, match="cannot be sent"):
+        await far.ask(Do(lambda _: read(near)))
+    assert await near.ask(Add(0)) == 1
 
 
 class Broken:

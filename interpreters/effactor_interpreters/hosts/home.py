@@ -5,7 +5,8 @@ middleware, and virtual and persistent actors need no code for hosts.
 
 Invariants:
 
-* The object is made at the first hook of its stand-in, and removed when the stand-in ends.
+* The object is made at the first hook of its stand-in, and removed when the stand-in ends. It is
+  made again only if its host is lost before it has started.
 * A handler has ended on its host before its stand-in takes the next message, also if it was
   cancelled. A shutdown that is out of time leaves the stand-in behind, and kills the host.
 * The loss of a host is one failure of each of its actors. The messages that were being handled are
@@ -203,6 +204,7 @@ class StandIn(Actor[Any]):
         self._placement, self._factory, self._check = placement, factory, check
         self._policy: StopPolicy = StopMode.NEVER
         self._has_started = False
+        self._early_hooks: list[tuple[Any, ...]] = []  # those that have run, until it has started
         self._forget_end: Callable[[], None] | None = None
         self.link: ToHost | None = None  # while it has an object
         self._mode: StopManner = "now"  # how its children stop
@@ -217,26 +219,17 @@ class StandIn(Actor[Any]):
         return self._cell
 
     async def _create(self) -> ToHost:
-        """Make the object. A host may have ended unnoticed, so each is tried once."""
+        """Make the object, and run the hooks that a lost one has had before its start."""
         cell = self._own
         front = cell.router.front if cell.configuration is None else cell
         concurrency = front.configuration.props.concurrency or 1
         self._forget_end = call_when_stopped(cell, lambda _: self._leave())
-        tries = self._placement.size
-        while True:
-            link = self.link = self._placement.choose()
-            link.residents[cell.ref.path] = self
-            try:
-                await link.ready()
-                # An object of this path may be left, whose stand-in could not wait for its end.
-                await link.ask("remove", cell.ref.path, "now")
-                made = await link.ask(
-                    "create", self._factory, cell.ref, self.context.parent, concurrency
-                )
-                break
-            except ConnectionError:
-                if not link.is_lost or (tries := tries - 1) < 0:
-                    raise
+        link = self.link = self._placement.choose()
+        link.residents[cell.ref.path] = self
+        await link.ready()
+        # An object of this path may be left, whose stand-in could not wait for its end.
+        await link.ask("remove", cell.ref.path, "now")
+        made = await link.ask("create", self._factory, cell.ref, self.context.parent, concurrency)
         kind, self._policy, subscriptions = made
         self._check_class(kind, front.configuration.props)
         cell.actor.__class__ = self._placement.stand_in(kind)
@@ -247,6 +240,8 @@ class StandIn(Actor[Any]):
             front.configuration.settle()
             front.configuration.is_bare = False
             cell.system.subscribe_to(front, [*kind.__effactor_behavior__.topics, *subscriptions])
+        for hook in self._early_hooks:
+            await link.ask("hook", cell.ref.path, *hook)
         return link
 
     def _check_class(self, kind: Any, props: Any) -> None:
@@ -266,14 +261,23 @@ class StandIn(Actor[Any]):
         if self._check is not None:
             self._check(self)
 
-    async def _hook(self, name: str, *arguments: Any) -> Any:
-        try:
-            link = self.link or await self._create()
-            return await link.ask("hook", self._own.ref.path, name, *arguments)
-        except (Exception, asyncio.CancelledError):
-            if not self._has_started:
+    async def _hook(self, *hook: Any) -> Any:
+        """Run a hook. A start whose host is lost begins again, at most once for each host."""
+        path, tries = self._own.ref.path, self._placement.size
+        while not self._has_started:
+            try:
+                value = await (self.link or await self._create()).ask("hook", path, *hook)
+            except (Exception, asyncio.CancelledError) as error:
+                is_lost = isinstance(error, ConnectionError) and self.link and self.link.is_lost
                 await self._remove()
-            raise
+                if not (is_lost and self._own.is_alive) or (tries := tries - 1) < 0:
+                    raise
+            else:
+                self._early_hooks.append(hook)
+                return value
+        if self.link is None:  # a new object would save an empty state
+            raise ToHost.loss()
+        return await self.link.ask("hook", path, *hook)
 
     async def _remove(self) -> None:
         """Remove the object, if there is one, and wait for its end."""
@@ -340,7 +344,7 @@ class StandIn(Actor[Any]):
     @override
     async def on_started(self) -> None:
         await self._hook("on_started")
-        self._has_started = True
+        self._has_started, self._early_hooks = True, []
         if self.link is not None and self.link.is_lost:  # since its answer
             self.fail(self.link.loss(), is_lost=True)
 

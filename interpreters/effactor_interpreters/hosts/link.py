@@ -142,7 +142,8 @@ class Link:
 
         self.call(Call(end), *what)
 
-    def loss(self) -> ConnectionError:
+    @staticmethod
+    def loss() -> ConnectionError:
         """Make the error of what needed the other end."""
         return ConnectionError("the host of the actor has ended")
 

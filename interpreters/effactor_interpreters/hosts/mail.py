@@ -57,10 +57,16 @@ class Outlet:
         self.follows: bool = follows
 
     def push(self, item: Any) -> None:
-        """Send an item, whether there is room or not."""
-        if not self.closed:
-            self._answer.via.put("item", self._answer.number, (self._index, item))
-            self.credits, self._produced, self.has_sent = self.credits - 1, self._produced + 1, True
+        """Send an item, whether there is room or not. One that cannot travel ends its stream."""
+        try:
+            if not self.closed:
+                self._answer.via.put("item", self._answer.number, (self._index, item))
+        except TypeError as error:
+            if self._index or self._answer.done():  # an event fails the task that emits it
+                raise
+            self.closed = True
+            self._answer.set_exception(error)
+        self.credits, self._produced, self.has_sent = self.credits - 1, self._produced + 1, True
 
     async def room(self) -> None:
         """Wait until the other end has given more credits."""

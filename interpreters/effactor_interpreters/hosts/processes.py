@@ -15,6 +15,7 @@ import socket
 import subprocess
 import sys
 import threading
+import traceback
 from contextlib import suppress
 from multiprocessing import spawn
 from pathlib import Path
@@ -25,6 +26,8 @@ from typing_extensions import override
 from effactor_interpreters.hosts.seam import Hosts, Pipe
 
 _MAIN: Final = f"import sys; sys.path[:] = sys.argv[3:]; from {__name__} import main; main()"
+_FLAGS: Final[list[str]] = vars(subprocess)["_args_from_interpreter_flags"]()  # such as -O and -W
+_OPTIONS: Final = (*_FLAGS, "-u", "-X", "faulthandler", "-c", _MAIN)
 _SET_PARENT_DEATH_SIGNAL: Final = 1
 _IMPORTING: Final = threading.Event()
 """Set while a host imports the main module of its home."""
@@ -56,7 +59,7 @@ class ProcessHosts(Hosts):
         here, there = socket.socketpair()
         with there:
             pipe = _Socket(*await asyncio.open_connection(sock=here))
-            command = [sys.executable, "-u", "-c", _MAIN, str(there.fileno()), _script(), *sys.path]
+            command = [sys.executable, *_OPTIONS, str(there.fileno()), _script(), *sys.path]
             try:
                 # In a session of its own, it does not get the Ctrl-C of the terminal.
                 pipe.process = subprocess.Popen(  # noqa: ASYNC220, S603 - it does not wait
@@ -65,8 +68,8 @@ class ProcessHosts(Hosts):
                 there.close()
                 if await pipe.receive() is None:
                     raise RuntimeError(
-                        "ProcessHosts: a host ended while it imported the main script; start the "
-                        'actor system below `if __name__ == "__main__":`'
+                        "ProcessHosts: a host ended while it imported the main script; unless it "
+                        'printed an error, start the system below `if __name__ == "__main__":`'
                     )
             except BaseException:
                 pipe.kill()
@@ -114,17 +117,24 @@ def main() -> None:
     signal.signal(signal.SIGINT, lambda _number, _frame: None)
     if sys.platform == "linux":  # the thread below cannot run while a handler holds the GIL
         ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
-    threading.Thread(target=_end_with_home, daemon=True).start()
+    threading.Thread(target=_end_with_home, args=[os.dup(0)], daemon=True).start()
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # else what reads its input would wait for ever
     end = socket.socket(fileno=int(sys.argv[1]))
     end.set_inheritable(False)
+    os.register_at_fork(after_in_child=end.close)  # else a fork would hide the end of its host
     _IMPORTING.set()
     spawn.prepare(json.loads(sys.argv[2]))
     _IMPORTING.clear()
-    asyncio.run(_serve(end))
+    try:  # not `asyncio.run`, which would go on taking messages after a `sys.exit`
+        asyncio.new_event_loop().run_until_complete(_serve(end))
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os.killpg(0, signal.SIGKILL)
 
 
-def _end_with_home() -> None:
-    os.read(0, 1)  # the home writes nothing: this returns when it has ended
+def _end_with_home(home: int) -> None:
+    os.read(home, 1)  # the home writes nothing: this returns when it has ended
     os.killpg(0, signal.SIGKILL)
 
 
@@ -134,4 +144,3 @@ async def _serve(end: socket.socket) -> None:
     pipe = _Socket(*await asyncio.open_connection(sock=end))
     pipe.send(b"")
     await run_host(pipe)
-    os.killpg(0, signal.SIGKILL)
