@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import sys
-from contextlib import closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -124,6 +124,18 @@ async def test_a_second_durable_does_not_move_the_actors_of_an_open_one() -> Non
             second = Durable(system, f"other-{count}.db", [])
             async with first, second:
                 assert await first.run(main(), id=str(count)) == count
+
+
+@simulated
+async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
+    main = as_main(free_ask(BOOK, Note("a")))
+    async with ActorSystem() as system, AsyncExitStack() as first:
+        await first.enter_async_context(Durable(system, "first.db", [], store="shop.db"))
+        with pytest.raises(ValueError, match="give both one store="):
+            await first.enter_async_context(Durable(system, "b.db", [], store="other.db"))
+        async with Durable(system, "b.db", [main], actors=[Book], store="shop.db") as second:
+            await first.aclose()
+            assert await second.run(main(), id="r") == 1
 
 
 async def test_force_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:

@@ -298,7 +298,11 @@ class Durable:
         async with AsyncExitStack() as exits:
             if self._temporal is None:
                 await self._lock(exits)
-            exits.callback(setattr, self._system, "store", self._system.store)
+            before = self._system.stores_before
+            if before and self._store is not self._system.store:  # it would move the other's actors
+                raise ValueError("Durable: another is open in this system; give both one store=")
+            before.append(self._system.store)
+            exits.callback(lambda: setattr(self._system, "store", before.pop()))
             self._system.store = self._store
             if self._temporal is not None:
                 self._working = self._spawn(self._temporal.work(await self._temporal.worker()))

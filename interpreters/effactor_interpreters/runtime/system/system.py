@@ -121,6 +121,7 @@ class System(Registry):
         self.renames = renames
         if renames is not None:
             _ = self.values  # which checks them
+        self.stores_before: list[Store | None] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
         if store is not None:
             self.store = self.store_at("ActorSystem", store)
