@@ -19,8 +19,8 @@ from dataclasses import dataclass
 from functools import partial, wraps
 from struct import pack
 from time import monotonic, time
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
+from unittest.mock import Mock
 
 import confluent_kafka
 import confluent_kafka.admin
@@ -389,9 +389,8 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
     at: Kafka, caplog: pytest.LogCaptureFixture
 ) -> None:
     await at.create(at.name)
-    records = [kafka.Message(at.name)] * 1000  # Python calls methods otherwise in code that is hot
-    for _ in range(20):
-        poll(SimpleNamespace(consume=lambda *_: records))
+    for _ in range(20):  # Python calls methods otherwise in code that is hot
+        poll(Mock(consume=Mock(return_value=[kafka.Message(at.name)] * 1000)))
     odd = [("effactor-key", "int"), ("effactor-type", b"\xff"), ("Faust-Ag-ReplyTo", None)]
     odd += [("hop", b"1"), ("hop", b"2")]
     large = b"x" * 1_500_000  # which its topic takes only compressed
