@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from functools import partial, wraps
 from struct import pack
 from time import monotonic, time
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import Mock
 
