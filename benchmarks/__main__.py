@@ -75,7 +75,7 @@ def main(arguments: list[str] | None = None) -> int:
         The exit status: 1 if `--check` was given and a row misses its target.
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="take about two minutes")
+    parser.add_argument("--quick", action="store_true", help="take a few minutes")
     parser.add_argument(
         "--only", choices=TOPICS, action="append", help="one topic; may be given again"
     )
