@@ -63,7 +63,7 @@ QUESTIONS = {
     "health check for Kubernetes": "production/running-in-production",
     "messages with a high priority": "actors/mailboxes",
     "cancel a running program": "workflows/resources-and-cancellation",
-    "where are the logs": "production/events-and-logs",
+    "where are the logs": "production/observability",
     "subscribe to a topic": "actors/publish-and-subscribe",
 }
 
