@@ -218,11 +218,18 @@ def leave_out_rules(
         del lines[min(starts, default=len(lines)) :]
 
 
+def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
+    """Let these pages be in no table of contents: other pages link to them."""
+    if re.match(r"reference/|examples/|CHANGELOG|SECURITY", app.env.docname):
+        app.env.metadata[app.env.docname]["orphan"] = True
+
+
 def setup(app: Sphinx) -> None:
     """Register what is above."""
     app.connect("missing-reference", link_to_public_name)
     app.connect("autodoc-process-docstring", leave_out_rules)
     app.add_directive("mermaid", Mermaid)
     app.connect("html-page-context", load_mermaid)
+    app.connect("doctree-read", keep_out_of_sidebar)
     app.connect("doctree-resolved", mark_drawings)
     app.connect("build-finished", write_search_data)
