@@ -225,12 +225,14 @@ def counting(
     return app, totals
 
 
-@pytest.mark.parametrize("is_stored", [False, True], ids=["aborted", "unanswered"])
+@pytest.mark.parametrize("how", ["aborted", "unanswered", "stuck"])
 @live
 async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
-    at: Kafka, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, is_stored: bool
+    at: Kafka, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, how: str
 ) -> None:
     failures, make = [kafka.KafkaException(kafka.KafkaError(-185))], Cluster.producer
+    is_stored, ended = how == "unanswered", threading.Event()
+    at.stack.callback(ended.set)
 
     class Failing:
         def __init__(self, here: Cluster, **fixed: Any) -> None:
@@ -238,6 +240,13 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
 
         def __getattr__(self, name: str) -> Any:
             return getattr(self.real, name)
+
+        def send_offsets_to_transaction(self, *values: Any) -> None:
+            if how == "stuck" and failures:  # as librdkafka does, for a coordinator that is gone
+                failures.pop()
+                ended.wait()
+            else:
+                self.real.send_offsets_to_transaction(*values)
 
         def commit_transaction(self, timeout: float) -> None:
             if is_stored or not failures:
@@ -251,7 +260,7 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
     monkeypatch.setattr(Cluster, "producer", producer)
     await at.create(at.name)
     at.write(*[order("a")] * 3)
-    broker, seen = at.broker(), list[int]()
+    broker, seen = at.broker(patience=5), list[int]()
     app, totals = counting(at, broker, seen)
     await at.start(app)
     await until(lambda: not failures)

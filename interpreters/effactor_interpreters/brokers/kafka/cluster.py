@@ -227,8 +227,7 @@ class Cluster:
         task.add_done_callback(self.turns.discard)
         return task
 
-    async def in_thread(self, function: Callable[[], object]) -> None:
-        """Call a function in a new thread. If this is cancelled, the function has to notice."""
+    def _start(self, function: Callable[[], object]) -> tuple[Thread, Future[object]]:
         done: Future[object] = Future()
 
         def run() -> None:
@@ -240,6 +239,19 @@ class Cluster:
         done.set_running_or_notify_cancel()
         thread = Thread(target=run, name=f"effactor: {self._server}", daemon=True)
         thread.start()
+        return thread, done
+
+    def within_patience(self, what: str, function: Callable[[], object]) -> None:
+        """Wait in a thread for a call that may ignore its timeout. If so, it is left running."""
+        thread, done = self._start(function)
+        thread.join(self.settings.patience + 1)
+        if not done.done():
+            raise self.error(what)
+        done.result()
+
+    async def in_thread(self, function: Callable[[], object]) -> None:
+        """Call a function in a new thread. If this is cancelled, the function has to notice."""
+        thread, done = self._start(function)
         try:
             await asyncio.wrap_future(done)
         finally:

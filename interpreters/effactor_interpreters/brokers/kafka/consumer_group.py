@@ -339,13 +339,18 @@ class _Session:
         if self._producer is None:
             limit = int(1000 * patience)
             timeouts = {"transaction.timeout.ms": limit, "message.timeout.ms": limit}
-            self._producer = cluster.producer(**timeouts, **{"transactional.id": uuid4().hex})
+            # A producer that begins again with the bootstrap servers waits for a coordinator that
+            # it has dropped (librdkafka, issue 5511). We make a new one after a failure anyway.
+            own = {"transactional.id": uuid4().hex, "metadata.recovery.strategy": "none"}
+            self._producer = cluster.producer(**timeouts, **own)
             self._producer.init_transactions(patience)
         self._producer.begin_transaction()
         try:
             cluster.write(self._producer, records)
-            if offsets:
-                self._producer.send_offsets_to_transaction(offsets, self._generation, patience)
+            if offsets:  # this call can ignore its timeout (librdkafka, issue 5456)
+                send = self._producer.send_offsets_to_transaction
+                sending = partial(send, offsets, self._generation, patience)
+                cluster.within_patience(f"cannot commit the offsets of {self._name!r}", sending)
             self._producer.commit_transaction(patience)
         except Exception:
             with suppress(kafka.KafkaException):
