@@ -6,6 +6,7 @@ does its I/O in its own tasks.
 
 from __future__ import annotations
 
+import logging
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from sys import maxsize
@@ -441,6 +442,12 @@ def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capa
     reason = f"the topic {topic} is full: its groups have not handled {capacity} messages"
     for listener in listeners:
         listener.lost(topic, message, reason)
+
+
+def warn_of_no_agent(topic: str) -> None:
+    """Log that a topic is full of events for its first agent."""
+    text = "the topic %s is full of events, and no agent has ever read it; start one, or use %s"
+    logging.getLogger("effactor.topics").warning(text, topic, 'overflow="drop_oldest"')
 
 
 def no_group(letter: StoredLetter) -> LookupError:

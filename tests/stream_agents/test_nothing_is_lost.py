@@ -198,22 +198,6 @@ async def test_a_list_comes_before_its_lease_ends_or_its_senders_block(
         assert got == list(range(number))
 
 
-@in_one_world
-@pytest.mark.parametrize("number", [3, CAPACITY + 3])
-async def test_a_topic_keeps_its_latest_events_for_its_first_agents(
-    world: World, connect: Connect, number: int
-) -> None:
-    async with App("sender", broker=connect()) as sender:
-        for value in range(number):
-            await sender.topic("out").send(value=value)
-        assert len(sender.connected().system.dead_letters) == max(0, number - CAPACITY)
-    app = App("reader", broker=connect())
-    one, other = hearing(app), hearing(app, "other")
-    async with app:
-        await asyncio.sleep(1)
-    assert one == other == list(range(number))[-CAPACITY:]
-
-
 async def test_put_waits_for_what_follows_the_yield(world: World) -> None:
     app = App("tests")
     counts = app.Table("counts", default=int)

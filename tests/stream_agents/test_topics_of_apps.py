@@ -8,6 +8,7 @@ import sys
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from dataclasses import make_dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -305,3 +306,93 @@ async def test_an_agent_in_memory_gets_a_copy_of_an_event(world: World) -> None:
 
     async with app:
         assert (await empties.ask(order), order.lines) == (1, [1])
+
+
+def reading(broker: Broker, *names: str) -> tuple[App, list[list[int]]]:
+    """Return an app with agents of the topic "orders", and what each of them gets."""
+    app, lists = App("reader", broker=broker), [list[int]() for _ in names]
+
+    async def hears(stream: StreamT[int], heard: list[int]) -> None:
+        async for value in stream:
+            heard.append(value)  # noqa: PERF401 - one by one
+
+    for name, heard in zip(names, lists, strict=True):
+        app.agent(app.topic("orders"), name=name)(partial(hears, heard=heard))
+    return app, lists
+
+
+@pytest.mark.parametrize("number", [3, 13])
+@pytest.mark.parametrize("loop", ["none", "ended", "running"])
+def test_a_topic_keeps_all_events_for_its_first_agents_and_its_senders_wait(
+    run: Run, caplog: pytest.LogCaptureFixture, number: int, loop: str
+) -> None:
+    async def scenario(connect: Connect) -> list[list[int]]:
+        async with App("sender", broker=connect(capacity=10)) as sender:
+            orders = sender.topic("orders")
+
+            async def look() -> None:
+                async for _ in orders.stream():
+                    pass
+
+            await orders.send(value=0)
+            looking = asyncio.create_task(asyncio.sleep(0) if loop == "none" else look())
+            await asyncio.sleep(1)
+            sends = [asyncio.create_task(orders.send(value=it)) for it in range(1, number)]
+            await asyncio.sleep(1)
+            if loop == "ended":
+                looking.cancel()
+            await asyncio.sleep(11)
+            assert sum(not it.done() for it in sends) == max(0, number - 10)
+            assert ("no agent has ever read it" in caplog.text) == (number > 10)
+            app, heard = reading(connect(capacity=10), "one", "other")
+            async with app:
+                await asyncio.gather(*sends)
+                await asyncio.sleep(1)
+            looking.cancel()
+            return heard
+
+    assert run(scenario) == 2 * [list(range(number))]
+
+
+def test_a_loop_without_a_group_makes_room_by_what_it_has_read(run: Run) -> None:
+    async def scenario(connect: Connect) -> list[int]:
+        async with App("viewer", broker=connect(capacity=10)) as app:
+            orders, seen = app.topic("orders"), list[int]()
+
+            async def look() -> None:
+                async for value in orders.stream():
+                    seen.append(value)
+
+            looking = asyncio.create_task(look())
+            await asyncio.sleep(1)
+            for value in range(35):
+                await orders.send(value=value)
+            await asyncio.sleep(1)
+            looking.cancel()
+            return seen
+
+    assert run(scenario) == list(range(35))
+
+
+def test_an_agent_goes_on_when_its_sink_is_full_and_loses_nothing(
+    run: Run, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def scenario(connect: Connect) -> list[list[int]]:
+        first = App("first", broker=connect(capacity=10))
+
+        @first.agent(name="passes")
+        async def passes(stream: StreamT[int]) -> None:
+            async for value in stream:
+                await first.topic("orders").send(value=value)
+
+        async with first:
+            for value in range(15):
+                await passes.cast(value)
+            await asyncio.sleep(30)
+        assert caplog.text.count("orders is full of events, and no agent has ever read it") == 1
+        app, heard = reading(connect(capacity=10), "late")
+        async with app:
+            await asyncio.sleep(1)
+        return heard
+
+    assert run(scenario) == [list(range(15))]

@@ -25,6 +25,7 @@ from effactor.topics._broker import (
     no_group,
     no_partition,
     report_dropped,
+    warn_of_no_agent,
     wrong_partitions,
 )
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
@@ -78,8 +79,8 @@ class MemoryBroker(Broker):
     ) -> asyncio.Future[None] | None:
         """Give a message to all listeners and groups: at once, unless its partition is full."""
         _, encoded, _, is_removed, number = self.prepare(topic, message, key, partition)
-        publication, log = (topic, encoded, key, is_removed), self._logs.get(topic.name)
-        if log is not None and log.groups and self._overflow != "drop_oldest":
+        publication, log = (topic, encoded, key, is_removed), self._keeper(topic)
+        if log is not None and self._overflow != "drop_oldest":
             number = log.number_for(topic, key, number)
             kept = log.partitions[number]
             if kept.senders or len(kept.messages) >= self.capacity:
@@ -121,13 +122,14 @@ class MemoryBroker(Broker):
                 kept.pop(key, None)
             else:
                 kept[key] = message
-        log = self._log_of(topic) if topic.is_retained else self._logs.get(topic.name)
-        if log is not None and (log.groups or topic.is_retained):
+        if (log := self._keeper(topic)) is not None:
             number = log.number_for(topic, key, number)
             log.add(number, message, key)
-            is_over = len(log.partitions[number].messages) > self.capacity
-            if is_over and (self._overflow == "drop_oldest" or not log.groups):
+            excess = len(log.partitions[number].messages) - self.capacity
+            if excess > 0 and self._overflow == "drop_oldest":
                 report_dropped(self._listeners, topic.name, log.drop_oldest(number), self.capacity)
+            elif excess == 1 and log.awaits_agent:
+                warn_of_no_agent(topic.name)
         for listener in self._listeners:
             listener.receive(topic.name, message, key, sender)
 
@@ -168,6 +170,14 @@ class MemoryBroker(Broker):
         if (name := str(subscription.group)) not in log.groups:
             log.groups[name] = _Group(log, topic, temporary=temporary)
         return GroupMember(self, topic.name, log.groups[name], subscription, wake)
+
+    def _keeper(self, topic: Topic[Any]) -> _Log | None:
+        """Return the log that has to keep a new message of a topic."""
+        log = self._logs.get(topic.name)
+        if topic.is_retained and not (log and log.lasting):
+            log = self._log_of(topic)
+            log.awaits_agent = True
+        return log if log and (log.groups or log.awaits_agent) else None
 
     def _log_of(self, topic: Topic[Any]) -> _Log:
         if topic.name not in self._logs:
@@ -255,6 +265,8 @@ class _Log:
     def __init__(self, partitions: int, capacity: int) -> None:
         self.partitions: Final = [_Kept() for _ in range(partitions)]
         self.groups: dict[str, _Group] = {}
+        self.lasting: int = 0  # how many of them are not temporary
+        self.awaits_agent: bool = False  # whether it has messages for the first group of an app
         self._capacity = capacity
         self._turn = 0  # the partition of the next message without a key
 
@@ -287,6 +299,9 @@ class _Log:
 
     def warn(self, name: str, number: int) -> None:
         """Log which groups hold the senders of a partition back."""
+        if self.awaits_agent:
+            warn_of_no_agent(name)
+            return
         first = self.partitions[number].first
         slow = [each for each, it in self.groups.items() if it.rules.acknowledged(number) == first]
         text = "the topic %s is full, and a sender has waited 10 s for the group %s"
@@ -301,13 +316,21 @@ class _Log:
 
     def end(self, group: str) -> None:
         """Keep nothing more for a group."""
-        self.groups.pop(group, None)
+        if (ended := self.groups.pop(group, None)) is not None:
+            self.lasting -= not ended.is_temporary
         for number in range(len(self.partitions)):
             self.forget(number)
 
     def forget(self, number: int) -> None:
-        """Forget the messages of a partition that all groups have acknowledged."""
+        """Forget the messages of a partition that all groups have acknowledged.
+
+        Those for the first agent stay, unless the partition is full and a group has read them.
+        """
         kept, messages = self.partitions[number], self.partitions[number].messages
+        if self.awaits_agent:
+            is_read = any(it.began[number] <= kept.first for it in self.groups.values())
+            if len(messages) < self._capacity or not is_read:
+                return
         acknowledged = [group.rules.acknowledged(number) for group in self.groups.values()]
         needed = min(acknowledged, default=kept.end)
         for _ in range(needed - kept.first):
@@ -326,10 +349,11 @@ class _Group:
     def __init__(self, log: _Log, topic: Topic[Any], *, temporary: bool) -> None:
         self.is_temporary: Final = temporary
         self.log: Final = log
-        first = [
-            it.first if topic.is_retained and not temporary else it.end for it in log.partitions
-        ]
-        self.rules: Final = ConsumerGroup[GroupMember](first)
+        is_agent = topic.is_retained and not temporary
+        log.lasting += not temporary
+        log.awaits_agent &= not is_agent
+        self.began: Final = [it.first if is_agent else it.end for it in log.partitions]
+        self.rules: Final = ConsumerGroup[GroupMember](self.began)
         self.waiting: dict[GroupMember, None] = {}  # members that have found no message
         self._timer: asyncio.TimerHandle | None = None
 

@@ -22,6 +22,7 @@ from effactor.topics._broker import (
     no_group,
     no_partition,
     report_dropped,
+    warn_of_no_agent,
     wrong_partitions,
 )
 from effactor.topics._codecs import Codec
@@ -153,6 +154,7 @@ class RedisBroker(Broker):
         self._turns: Counter[str] = Counter()  # of the messages without a key, by topic
         self._waiting: dict[tuple[str, int], deque[_Sending]] = {}  # for room in a partition
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
+        self._unread: set[str] = set()  # full topics without an agent, of which the log has told
         self._number = 0
         self._has_started = False
         self._witness: Witness | None = None  # from the first member on
@@ -344,7 +346,11 @@ class RedisBroker(Broker):
         entry, lost, slowest, groups = results[0]
         if groups:
             self._groups[topic.name] = groups
-        if entry == b"full" and tries == WARN_AFTER:
+        if slowest == TEMPORARY.encode():  # the first agent, which has not started
+            if (entry != b"full" or tries == WARN_AFTER) and topic.name not in self._unread:
+                self._unread.add(topic.name)
+                warn_of_no_agent(topic.name)
+        elif entry == b"full" and tries == WARN_AFTER:
             text = (
                 "a sender has waited 10 s for room in %s: the group %s has not handled %d messages"
             )

@@ -140,7 +140,7 @@ class RedisModel:
             return to_lua(json.loads(text))
 
         def encode(value: Any) -> bytes:
-            return json.dumps(_from_lua(value, json=True)).encode()
+            return json.dumps(_from_lua(value, json=True), separators=(",", ":")).encode()
 
         redis = table(
             {b"call": call, b"acl_check_cmd": self._lua.eval("function() return true end")}

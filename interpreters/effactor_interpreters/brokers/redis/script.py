@@ -85,8 +85,9 @@ end
 -- ------------------------------------------------------------ topics; see consumer_group.py
 -- The hash of a topic has `partitions`; `state`, its groups with their members; `groups`, the time
 -- when it began and their names; `quiet`, if it has no other subscribers; `id`, that of its last
--- entry; and for each partition N: N, the place of its last entry;
--- `floor:N`, a place before its first one; `wake:N`, the member of each group whose share it is.
+-- entry; `awaits`, if it has entries for the first group of an app; and for each partition N: N,
+-- the place of its last entry; `floor:N`, a place before its first one; `wake:N`, the member of
+-- each group whose share it is.
 
 local time
 local function microseconds()
@@ -113,9 +114,20 @@ local function state_of(topic)
   return cjson.decode(redis.call('HGET', key_of(topic), 'state') or '{"groups":[]}')
 end
 
+-- Return whether some group has begun before the first entry of a stream.
+local function is_read(topic, stream)
+  local first = redis.call('XRANGE', stream, '-', '+', 'COUNT', 1)[1]
+  for _, group in ipairs(first and state_of(topic).groups or {}) do
+    if first[1]:match('%d+$') - (group.after or 0) > 0 then return true end
+  end
+end
+
 -- Delete the entries that all groups have acknowledged. Return the group that is furthest behind.
-function own.forget(topic, partition)
+-- Those for the first agent ("~") stay, unless the partition is full and a group has read them.
+function own.forget(topic, partition, is_full)
   local stream, least = key_of(topic, partition)
+  local awaits = redis.call('HGET', key_of(topic), 'awaits')
+  if awaits and not (is_full and is_read(topic, stream)) then return '~' end
   for _, group in ipairs(try('XINFO', 'GROUPS', stream)) do
     local first = group[6] > 0 and redis.call('XPENDING', stream, group[2], '-', '+', 1)[1][1]
     local place, id = string.match(first or group[8], '(%d+)-(%d+)')
@@ -185,7 +197,7 @@ local function settle(topic, state, now)
   end
   state.groups, state.has_changed = groups, nil
   redis.call('HSET', key_of(topic), 'state', cjson.encode(state), unpack(fields))
-  if not groups[1] then
+  if not (groups[1] or redis.call('HGET', key_of(topic), 'awaits')) then
     redis.call('HDEL', key_of(topic), 'partitions', 'quiet')
     redis.call('SREM', prefix .. 'topics', topic)
   end
@@ -204,7 +216,8 @@ local function group_of(topic, state, partitions, name, now, start)
   if group or state.partitions ~= tonumber(partitions) then return group end
   group = {name = name, members = {}, seen = now, has_changed = 1}
   group.ends = name:sub(1, 1) == '~' and now + 60000 or nil
-  start = not group.ends and start or '$'
+  group.after, start = redis.call('HGET', key_of(topic), 'id'), not group.ends and start or '$'
+  if start == '0' then redis.call('HDEL', key_of(topic), 'awaits') end
   state.groups[#state.groups + 1], state.since = group, state.since or now
   redis.call('SADD', prefix .. 'topics', topic)
   for number = 0, partitions - 1 do
@@ -404,16 +417,17 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
       at = redis.call('HMGET', key_of(topic), unpack(fields))
     end
   end
-  if retains == '1' and not (at[6] or ''):find(',') then -- no group: keep it for the first one
-    at[5], rule = partitions, 'drop_oldest'
-    redis.call('HSET', key_of(topic), 'partitions', partitions)
+  if retains == '1' and not (at[6] or ''):find(',"[^~]') then -- it has no lasting group
+    at[5] = partitions
+    redis.call('HSET', key_of(topic), 'partitions', partitions, 'awaits', 1)
   end
   groups = groups ~= at[6] and at[6] or ''
   if at[5] and message ~= '' then
     if at[5] ~= partitions then return {'partitions', at[5], '', ''} end
     local stream = key_of(topic, partition)
     if (at[1] or 0) - (at[4] or 0) >= tonumber(capacity) then
-      local group = tidy(topic) and own.forget(topic, partition)
+      tidy(topic)
+      local group = own.forget(topic, partition, redis.call('XLEN', stream) >= tonumber(capacity))
       local length = redis.call('XLEN', stream)
       redis.call('HSET', key_of(topic), 'floor:' .. partition, (at[1] or 0) - length)
       if length >= tonumber(capacity) and rule == 'drop_oldest' then
