@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions chaos durations coverage demo demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -34,6 +34,7 @@ help:
 	@echo "make test    run the quick tests and the examples of the README"
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
+	@echo "make test-dist  build the wheel and the sdist, and try each in an empty environment"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
 	@echo "make chaos-temporal  kill two workers of Temporal six times under 24 runs"
 	@echo "make temporal  get Temporal's development server for the tests"
@@ -110,6 +111,10 @@ test-versions: $(VERSIONS:%=.venv-%/pyvenv.cfg)
 	@status=0; for version in $(VERSIONS); do \
 		$(MAKE) test-core VENV=.venv-$$version || status=1; \
 	done; exit $$status
+
+# In temporary environments of its own.
+test-dist:
+	$(PYTHON) .ci/distributions.py
 
 # pyenv offers a version only to who names it: here, all that it has.
 .venv-%/pyvenv.cfg:

@@ -138,14 +138,18 @@ class HandlerRaised(MessageEvent):
     """A handler raised an exception.
 
     Attributes:
-        error: The exception. If the message declares it, the sender gets it as a reply.
+        error: The exception.
+        declared: Whether the message declares it. Then it is a reply, and no sign of a defect.
     """
 
-    __slots__ = ("error",)
+    __slots__ = ("declared", "error")
 
-    def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
+    def __init__(
+        self, envelope: Envelope, message: Any, at: float, error: BaseException, *, declared: bool
+    ) -> None:
         super().__init__(envelope, message, at)
         self.error: BaseException = error
+        self.declared: bool = declared
 
 
 @final

@@ -37,6 +37,16 @@ class WrongInput(click.ClickException):
     exit_code = WRONG_INPUT
 
 
+def check_extras(error: BaseException | None) -> None:
+    """Raise `WrongInput` if an error, or one of its causes, says which extra to install."""
+    found = [error]
+    for each in found:
+        if isinstance(each, ImportError) and "pip install 'effactor[" in str(each):
+            raise WrongInput(str(each)) from None
+        causes = getattr(each, "__cause__", None), *getattr(each, "exceptions", ())
+        found += [it for it in causes if isinstance(it, BaseException) and it not in found]
+
+
 _WIDTH: Final = 120  # of a file or a pipe, which has none of its own
 
 

@@ -91,8 +91,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """
     given = list(sys.argv[1:] if arguments is None else arguments)
     try:
-        with console.whole_output():
-            status: int | None = cli.main(given, prog_name="effactor", standalone_mode=False)
+        try:
+            with console.whole_output():
+                status: int | None = cli.main(given, prog_name="effactor", standalone_mode=False)
+        except Exception as error:
+            console.check_extras(error)
+            raise
     except click.ClickException as error:
         console.error(_one_line(error))
         return WRONG_INPUT

@@ -183,6 +183,7 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
         _say_how_far(outcomes, lines, "stopped by sys.exit")
         raise
     except Exception as error:
+        console.check_extras(error)
         console.check_output()  # a program that cannot print fails for that reason
         console.error(useful(error))
         _say_how_far(outcomes, lines, "stopped")
@@ -253,6 +254,7 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
     except (Livelock, SystemExit) as error:
         console.error(useful(error))
         return FOUND
+    console.check_extras(getattr(trace.outcome, "defect", None))
     console.document(getattr(trace, f"to_{form}")())
     if isinstance(trace.outcome, Died):
         console.error(useful(trace.outcome.defect))

@@ -244,6 +244,7 @@ def simulate(
             console.error(f"effactor: interrupted after {tried:,} of {schedules:,} schedules")
             return INTERRUPTED
     seconds = time.perf_counter() - began
+    console.check_extras(None if verdict.failure is None else verdict.failure.error)
     if as_json:
         console.text(json.dumps(_as_json(target, verdict, seconds), indent=2))
     elif verdict.failure is None:
@@ -344,6 +345,7 @@ def replay(target: str, token: str, *, guided: bool, everything: bool, as_json: 
         run = run_again(found.value, token, mode="guided" if guided else "strict")
     except BadToken as error:
         raise WrongInput(_with_options(str(error))) from None
+    console.check_extras(run.error)
     if as_json:
         console.text(json.dumps(_run_as_json(target, run), indent=2))
     else:

@@ -14,14 +14,13 @@ What `effactor run` takes:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import importlib
 import inspect
 import os
 import pkgutil
 import sys
-import sysconfig
 import traceback
-from contextlib import aclosing, closing
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
@@ -35,6 +34,7 @@ from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
 from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.places import is_users
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 
 if TYPE_CHECKING:
@@ -263,12 +263,12 @@ async def perform(
     if is_program(made):
         return await system.run_free(made)
     if inspect.isasyncgen(made):
-        async with aclosing(made):
+        async with contextlib.aclosing(made):
             async for outcome in made:
                 count(*_labelled(outcome))
         return None
     if inspect.isgenerator(made):
-        with closing(made):
+        with contextlib.closing(made):
             for outcome in made:
                 count(*_labelled(outcome))
         return None
@@ -282,12 +282,11 @@ def _labelled(outcome: Any) -> tuple[str, str]:
     return str(outcome), ""
 
 
-_STDLIB: Final = sysconfig.get_paths()["stdlib"] + os.sep
 _MACHINERY: Final = (
     *OWN_FOLDERS,
     str(Path(asyncio.__file__).parent) + os.sep,
     str(Path(click.__file__).parent) + os.sep,
-    f"{_STDLIB}contextlib.py",
+    contextlib.__file__,
     "<frozen",
 )
 
@@ -324,9 +323,8 @@ def place(error: BaseException) -> str:
     if isinstance(error, SyntaxError):
         return f"{_near(error.filename or '?')}, line {error.lineno}"
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        file = frame.filename
-        if not file.startswith((*_MACHINERY, _STDLIB)) and "site-packages" not in file:
-            return f"{_near(file)}, line {frame.lineno}"
+        if is_users(frame.filename) and not frame.filename.startswith(_MACHINERY):
+            return f"{_near(frame.filename)}, line {frame.lineno}"
     return ""
 
 

@@ -361,7 +361,7 @@ class App:
             here.system.log.info("%s: %r shuts down; a second signal stops it at once", name, self)
             stops.set()
 
-        with here.system.world.signals(signalled):
+        with here.system.world.signals(here.system, signalled):
             here.system.log.info("%r runs %s", self, ", ".join(self.agents) or "no agents")
             while not (stops.is_set() or here.ended):
                 show(sum(instance.handled for instance in here.instances))

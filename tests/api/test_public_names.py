@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import importlib
+import inspect
 import pkgutil
+import re
 import subprocess
 import sys
 import textwrap
 from collections import defaultdict
 from itertools import takewhile
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -84,7 +87,7 @@ def test_a_system_shows_only_its_documented_attributes() -> None:
     documented = {
         *("name", "events", "dead_letters", "actors", "waiting_messages", "spawn", "get_actor"),
         *("ask", "tell", "stop", "publish", "messages", "items", "save_state", "load_state"),
-        *("run_free", "signal", "shutdown", "serve"),
+        *("run_free", "signal", "shutdown", "serve", "dump"),
     }
 
     async def main() -> set[str]:
@@ -145,3 +148,23 @@ except ModuleNotFoundError as error:
     )
     assert done.stderr == ""
     assert done.stdout == "RedisBroker needs msgspec: pip install 'effactor[redis]'\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "kind"),
+    [
+        ("system", ActorSystem),
+        ("sim", Simulation),
+        ("ref", effactor.ActorRef),
+        ("durable", effactor.interpreters.Durable),
+        ("self.context", effactor.actors.ActorContext),
+        ("app", effactor.stream_agents.App),
+    ],
+)
+def test_the_methods_that_the_guides_name_are_listed_and_documented(name: str, kind: Any) -> None:
+    # The reference shows what `dir` lists and has a docstring.
+    guides = [path.read_text("utf-8") for path in Path(__file__).parents[2].glob("docs/*/*.md")]
+    named = set(re.findall(rf"\b{name}\.([a-z]\w*)\(", "".join(guides)))
+    assert named
+    has = [it for it in sorted(named) if hasattr(kind, it)]
+    assert [it for it in has if it not in dir(kind) or not inspect.getdoc(getattr(kind, it))] == []

@@ -758,3 +758,22 @@ def test_who_hears_of_stops_alone_hears_of_idle_actors_too(world: World) -> None
 
     world.run(body)
     assert stops == ["/idle"]
+
+
+async def test_an_event_tells_a_declared_failure_from_a_defect(system: ActorSystem) -> None:
+    class Picky(Actor[Any]):
+        def on_receive(self, message: Choose) -> None:
+            raise message.error()
+
+    seen: list[HandlerRaised] = []
+    system.events.subscribe(seen.append, HandlerRaised)
+    picky = await system.spawn(Picky)
+    for error in (KeyError, ValueError):
+        with pytest.raises(error):
+            await picky.ask(Choose(error))
+    assert [event.declared for event in seen] == [True, False]
+
+
+@dataclass(frozen=True)
+class Choose(Message[None, KeyError]):
+    error: type[Exception]

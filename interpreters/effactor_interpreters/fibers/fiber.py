@@ -127,6 +127,7 @@ class Fiber:
         "parent",
         "pending",
         "scope",
+        "since",
         "spawn_scope",
         "table",
         "within",
@@ -143,6 +144,7 @@ class Fiber:
         self.owner: Any = owner
         self.outcome: Exit[Any, Any] | None = None  # how it ended; None while it runs
         self.pending: Pending | None = None  # what it waits for; None while it runs
+        self.since: float  # when that wait began, in an actor system; for `dump`
         self.on_end: Callable[[Exit[Any, Any]], None] | None = None  # gets its exit
         self.within: tuple[str, ...] = ()  # the `named` programs around it, outermost first
         self.parent: Fiber | None = None  # who started it; None for the first one of a run
@@ -208,6 +210,15 @@ class Fiber:
             fiber.scope = Scope()
         return fiber.scope
 
+    def scopes(self) -> list[Scope]:
+        """List the scopes that end with this fiber, while it does not run."""
+        found, frames = [self.scope], self.frames
+        while frames is not None:
+            kind, payload, frames = frames
+            if kind == SCOPE:
+                found += [payload, payload.outer]
+        return [scope for scope in dict.fromkeys(found) if scope is not None]
+
     # ------------------------------------------------------------ from outside
 
     def resume(self, value: Any, take_back: Callable[[], None] | None = None) -> None:
@@ -252,6 +263,8 @@ class Fiber:
     def wait(self, pending: Pending) -> Any:
         """Suspend until *pending* resumes the fiber; operations return what this returns."""
         self.pending = pending
+        if (system := getattr(self.owner, "system", None)) is not None:
+            self.since = system.world.clock()  # the owner's `clock` counts as a read in simulations
         if self.interrupted and not self.masked:
             interrupt(self.let_go())
         return SUSPENDED
@@ -329,17 +342,9 @@ class Fiber:
             pending.withdraw()
         if self.outcome is None:
             self.outcome = Interrupted()
-        frames, self.frames = self.frames, None
-        scopes: list[Scope | None] = [self.scope]
-        self.scope = None
-        rest = frames
-        while rest is not None:
-            kind, payload, rest = rest
-            if kind == SCOPE:
-                scopes += [payload, payload.outer]
-        for scope in scopes:
-            if scope is not None:
-                others += scope.cut_off()
+        for scope in self.scopes():
+            others += scope.cut_off()
+        frames, self.frames, self.scope = self.frames, None, None
         return frames, others
 
     # ------------------------------------------------------------ the machine

@@ -12,7 +12,7 @@ import time
 import warnings
 import weakref
 from collections import deque
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from threading import get_ident
@@ -34,7 +34,6 @@ from effactor_interpreters.runtime.system.registry import Names
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Generator
     from concurrent.futures import Executor, Future
-    from contextlib import AbstractContextManager
 
     from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -44,24 +43,33 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
 
 
-_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+_DUMP: Final = getattr(signal, "SIGUSR1", None)  # Windows has none
+_SIGNALS: Final = tuple(filter(None, (signal.SIGTERM, signal.SIGINT, _DUMP)))
 
 # Signals are the process's, and each has one handler: here it calls all who listen.
-_listeners: Final[list[Callable[[str], object]]] = []
+_listeners: Final[list[Callable[[int, Any], object]]] = []
 _before: Final[dict[signal.Signals, Any]] = {}
 
 
 @contextmanager
-def heard(loop: asyncio.AbstractEventLoop, callback: Callable[[str], object]) -> Generator[None]:
-    """Call a function at each of these signals, in place of what they do otherwise."""
+def heard(system: System, callback: Callable[[str], object]) -> Generator[None]:
+    """Call a function at SIGTERM and SIGINT, in place of what they do; dump at SIGUSR1."""
+    from effactor_interpreters.runtime.system.dump import dump
+
     if threading.current_thread() is not threading.main_thread():
         raise RuntimeError(
             "serve: only the main thread receives signals, but this event loop runs in another "
             "thread; wait for the signal in the main thread, and await system.shutdown() here"
         )
 
-    def listener(name: str) -> None:
-        loop.call_soon_threadsafe(callback, name)
+    def listener(number: int, frame: Any) -> None:
+        if number != _DUMP:
+            system.loop.call_soon_threadsafe(callback, signal.Signals(number).name)
+            return
+        # Not on the loop, which may be blocked; not by `sys.stderr`, which may be in use. An
+        # exception would be raised in whatever code the signal has interrupted.
+        with suppress(Exception):
+            os.write(2, f"{dump(system, frame)}\n".encode(errors="replace"))
 
     if not _listeners:
         # Not `loop.add_signal_handler`: Windows has none, and it forgets what was there before.
@@ -76,9 +84,11 @@ def heard(loop: asyncio.AbstractEventLoop, callback: Callable[[str], object]) ->
                 signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
-def _came(number: int, _frame: Any) -> None:
+def _came(number: int, frame: Any) -> None:
     for listener in _listeners:
-        listener(signal.Signals(number).name)
+        listener(number, frame)
+    if number == _DUMP and callable(own := _before[signal.Signals(number)]):
+        own(number, frame)
 
 
 class LoopEnd:
@@ -352,9 +362,7 @@ class LiveWorld:
         """Give the event loop a turn."""
         await asyncio.sleep(0)
 
-    def signals(self, callback: Callable[[str], object]) -> AbstractContextManager[None]:
-        """Hear of SIGTERM and SIGINT."""
-        return heard(self._loop, callback)
+    signals = staticmethod(heard)
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:
         """Do nothing: only the simulator records this."""

@@ -185,8 +185,13 @@ class World(Protocol):
         """Let the event loop have a turn, in a coroutine that sends much and waits for nothing."""
         ...
 
-    def signals(self, callback: Callable[[str], object]) -> AbstractContextManager[None]:
-        """Call a function with the name of each signal that asks the process to end."""
+    def signals(
+        self, system: System, callback: Callable[[str], object]
+    ) -> AbstractContextManager[None]:
+        """Call a function with the name of each signal that asks the process to end.
+
+        At SIGUSR1, print the dump of the system.
+        """
         ...
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:

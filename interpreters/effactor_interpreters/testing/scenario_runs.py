@@ -31,12 +31,12 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
+from effactor_interpreters.fibers.places import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM, conditions_of
 from effactor_interpreters.simulation.choices.script import Script
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.sandbox.guard import is_machinery
 from effactor_interpreters.simulation.scenario.arguments import scenario_name
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding

@@ -80,6 +80,7 @@ class KafkaBroker(Broker):
         number(where, "patience", patience, least=1)
         check_type(where, "creates", creates, bool, "True or False")
         imported(where, "confluent_kafka", "confluent-kafka", "kafka")
+        imported(where, "msgspec", "msgspec", "kafka")
         self._settings = Settings(",".join(hosts), start, patience, creates, dict(config or {}))
         self._connections: dict[asyncio.AbstractEventLoop, Connection] = {}
 

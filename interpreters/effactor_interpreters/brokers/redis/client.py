@@ -10,6 +10,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from urllib.parse import urlsplit
 
+from effactor._arguments import imported
 from effactor._quoting import quoted
 from effactor.topics._codecs import Encoded
 
@@ -143,19 +144,13 @@ def _lost(error: Exception) -> OSError:
 
 def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
     """Return what makes clients of a server, and the server's address without credentials."""
-    if not callable(encode):
-        text = f"{where} needs msgspec: pip install 'effactor[redis]'"
-        raise ModuleNotFoundError(text, name="msgspec")
+    imported(where, "msgspec", "msgspec", "redis")
     if hasattr(server, "new_client"):  # the model of a server
         return server.new_client, "a model"
-    try:
-        from redis.asyncio import ConnectionPool
+    for module in ("redis.asyncio", "hiredis"):
+        imported(where, module, "redis-py and hiredis", "redis")
+    from redis.asyncio import ConnectionPool
 
-        import_module("hiredis")
-    except ModuleNotFoundError as error:
-        raise ModuleNotFoundError(
-            f"{where} needs redis-py and hiredis: pip install 'effactor[redis]'", name=error.name
-        ) from None
     pool: Any = server
     if isinstance(server, str):
         if not server.startswith(("redis://", "rediss://", "unix://")):

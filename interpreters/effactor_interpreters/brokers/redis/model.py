@@ -7,10 +7,10 @@ import json
 from collections import deque
 from functools import cached_property
 from hashlib import sha1
-from importlib import import_module
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
+from effactor._arguments import imported
 from effactor_interpreters.brokers.redis.client import CommandFailed
 
 if TYPE_CHECKING:
@@ -41,12 +41,7 @@ class RedisModel:
     """
 
     def __init__(self, *, delay: Callable[[], float] | None = None) -> None:
-        try:
-            lua: Any = import_module("lupa.lua51")  # which has no types
-        except ModuleNotFoundError:
-            raise ModuleNotFoundError(
-                "RedisModel needs lupa: pip install 'effactor[testing]'", name="lupa"
-            ) from None
+        lua = imported("RedisModel", "lupa.lua51", "lupa", "testing")
         self.ahead: float = 0.0
         self.delay: Final = delay or float  # which returns 0.0
         self.is_up: bool = True

@@ -260,6 +260,7 @@ class ConfiguredCell(Cell):
             return
         room = self.send(message, options, None)
         if room is not None:
+            _since = system.world.clock()  # `dump` reads it, with the actor and the message
             await outcome(room)
 
     @override

@@ -127,6 +127,7 @@ class PlainCell(Cell):
         if reply is None:
             return system.output
         awaiting(self, reply, message, timeout, system.current_cell())
+        _since = system.world.clock()  # `dump` reads it, with the actor and the message
         return await (wait_for(reply) if type(reply) is Wait else reply)
 
     @override

@@ -194,6 +194,7 @@ async def ask_in_envelope(
     if reply is None:
         return system.output
     awaiting(cell, reply, message, timeout, asker.cell)
+    _since = system.world.clock()  # `dump` reads it, with the actor and the message
     return await (wait_for(reply) if type(reply) is Wait else reply)
 
 

@@ -201,6 +201,7 @@ class Driver:
         "must_cancel",
         "reply",
         "send",
+        "since",
         "throw",
         "unwraps",
         "waiting",
@@ -208,6 +209,7 @@ class Driver:
 
     def __init__(self, system: Scheduler) -> None:
         steps = _drive(system)
+        self.since: float  # when the handler began to wait, on the world's clock; for `dump`
         self.send: Callable[[Any], Any] = steps.send
         self.throw: Callable[[BaseException], Any] = steps.throw
         self.close: Callable[[], None] = steps.close

@@ -148,6 +148,7 @@ def suspend(cell: Cell, driver: Driver, reply: Any, waited: Any) -> None:
 
 def wait_on(cell: Cell, driver: Driver, waited: Any) -> None:
     """Do with what the handler yields what asyncio's Task does."""
+    driver.since = cell.system.world.clock()
     if waited is None:  # asyncio.sleep(0)
         cell.system.loop.call_soon(cell.step, None, context=cell.variables)
         return

@@ -21,7 +21,7 @@ from effactor.events import Delivered, HandlerRaised, Replied
 from effactor.programs._durability import current_key
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
-from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed
+from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed, is_declared
 from effactor_interpreters.runtime.messages.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import STASHED
@@ -240,7 +240,8 @@ def receive(
             return Refusal(envelope.cancelled_error())
         if not (interrupted and envelope.stream is not None and envelope.stream.closed):
             if told is not None and HandlerRaised in told.wanted:
-                told.emit(HandlerRaised(envelope, message, system.loop.time(), raised))
+                at, declared = system.loop.time(), is_declared(message, raised)
+                told.emit(HandlerRaised(envelope, message, at, raised, declared=declared))
             raise
         answer = None  # it is not needed any more
     finally:

@@ -161,7 +161,7 @@ class Shutdown:
             system.log.info("%s: the system %r %s", name, system.name, how)
             self._begin("now" if urgent else "drain", timeout)
 
-        with system.world.signals(signalled):
+        with system.world.signals(system, signalled):
             await self._ended.wait()
 
     async def _until(self, when: When, timeout: float | None) -> float | None:

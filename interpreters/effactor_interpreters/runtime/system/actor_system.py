@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Self, overload
+from typing import TYPE_CHECKING, Any, Self, TextIO, overload
 
 from typing_extensions import Unpack, override
 
@@ -191,6 +191,23 @@ class ActorSystem:
         return {
             path: len(cell.front.mailbox or ()) for path, cell in list(self._system.cells.items())
         }
+
+    def dump(self, file: TextIO | None = None) -> None:
+        """Print who waits for whom, for how long and at which line, and the longest mailboxes.
+
+        It lists handlers, the branches of programs, and the tasks of the event loop, the longest
+        wait first. Idle actors are only counted. For each line of code at most five waits are
+        shown. Messages appear by their class, and calls without their arguments.
+
+        It changes nothing, and may be called from any thread. From another thread it also tells
+        which line the event loop runs. Under `serve`, the signal SIGUSR1 prints the same.
+
+        Args:
+            file: Where to print; None for the standard output.
+        """
+        from effactor_interpreters.runtime.system.dump import dump
+
+        print(dump(self._system), file=file, flush=True)
 
     @staticmethod
     def _start_alone(
@@ -499,6 +516,9 @@ class ActorSystem:
         Call this in the last line of a service. The first signal starts `shutdown("drain")`, and a
         second signal makes it `shutdown("now")`. The call also returns when other code has shut the
         system down.
+
+        SIGUSR1 prints `dump` to stderr, also while a handler blocks the event loop. Windows has no
+        such signal.
 
         Args:
             timeout: Time limit of the shutdown in seconds, as in `shutdown`.

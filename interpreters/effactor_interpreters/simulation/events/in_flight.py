@@ -247,6 +247,11 @@ class InFlight:
                 ]
         return events + [e for e in self._loose if not (isinstance(e, Return) and e.reply.done())]
 
+    def receivers(self, system: System) -> list[str]:
+        """List the path of the receiver for each message to an actor of a system."""
+        cells = [event.cell for line in self._lines.values() for event in line]
+        return [cell.ref.path for cell in cells if cell.system is system]
+
     def is_any_to(self, system: System) -> bool:
         """Tell whether a message is under way to an actor of a system."""
         lines: Iterable[Iterable[Delivery]] = (*self._lines.values(), *self._unstashed.values())

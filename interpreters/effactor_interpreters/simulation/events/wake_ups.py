@@ -21,17 +21,16 @@ fires, but does not reach a distant timeout.
 
 from __future__ import annotations
 
-from gc import get_referents
-from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor.errors import Livelock
+from effactor_interpreters.fibers.places import frames_of
 from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing, Key, short
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Iterator, Sequence
+    from collections.abc import Callable, Container, Sequence
 
     from effactor.traces._record import Kind
     from effactor_interpreters.simulation.sandbox.loop import Callback
@@ -51,12 +50,6 @@ _SPARE: Final = 10_000
 
 LATE: Final = 100
 """So many events overtake one that is late: more would starve it, as no live loop does."""
-
-_FRAMES: Final[dict[type[Any], tuple[str, str]]] = {
-    CoroutineType: ("cr_frame", "cr_await"),
-    GeneratorType: ("gi_frame", "gi_yieldfrom"),
-    AsyncGeneratorType: ("ag_frame", "ag_await"),
-}
 
 
 class WakeUp(Event):
@@ -113,18 +106,6 @@ class WakeUp(Event):
     @override
     def describe(self) -> str:
         return f"{short(self.source)} {'began' if self.begins else 'continued'}"
-
-
-def frames_of(suspended: Any) -> Iterator[FrameType]:
-    """List the frames of a coroutine or generator that has yielded, the innermost last."""
-    while suspended is not None:
-        frame_of, awaited_by = _FRAMES.get(suspended.__class__, _FRAMES[CoroutineType])
-        frame, inner = getattr(suspended, frame_of, None), getattr(suspended, awaited_by, None)
-        if frame is not None:
-            yield frame
-        else:  # `async for` and `__await__` wrap what has one
-            inner = next((each for each in get_referents(suspended) if type(each) in _FRAMES), None)
-        suspended = inner
 
 
 def place_of(suspended: Any) -> list[Any]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from typing_extensions import override
 
+from effactor_interpreters.fibers.places import is_machinery
 from effactor_interpreters.simulation.footprints.footprint import (
     ACTORS,
     DEAD_LETTERS,
@@ -16,7 +17,6 @@ from effactor_interpreters.simulation.footprints.footprint import (
     TOPICS,
     on_behalf_of,
 )
-from effactor_interpreters.simulation.sandbox.guard import is_machinery
 from effactor_interpreters.simulation.sandbox.loop import SimulatedFuture
 from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 

@@ -18,6 +18,7 @@ from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
+from effactor_interpreters.fibers.places import is_machinery, is_users
 from effactor_interpreters.simulation.choices.conditions import USUAL
 from effactor_interpreters.simulation.events.events import Arrival, Delivery, Event, short
 from effactor_interpreters.simulation.events.timers import ending
@@ -32,7 +33,7 @@ from effactor_interpreters.simulation.reports.diagram import (
     with_untraced,
 )
 from effactor_interpreters.simulation.reports.page import Seen, page
-from effactor_interpreters.simulation.sandbox.guard import in_traceback, is_machinery, is_users
+from effactor_interpreters.simulation.sandbox.guard import in_traceback
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator

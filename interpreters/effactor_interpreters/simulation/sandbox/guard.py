@@ -24,23 +24,22 @@ import signal
 import socket
 import subprocess
 import sys
-import sysconfig
 import threading
 import warnings
 from collections import Counter
 from contextlib import contextmanager
 from dis import opmap, opname
-from functools import cache, partial
+from functools import partial
 from itertools import islice
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.programs._program import Program
+from effactor_interpreters.fibers.places import frames_of, is_machinery, is_users, line_of
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.events.wake_ups import frames_of
 from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy, sets
 from effactor_interpreters.simulation.sandbox.patches import (
     Patches,
@@ -59,7 +58,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
-_STDLIB: Final = sysconfig.get_paths()["stdlib"]
 _SOCKET_METHODS: Final = (
     *("connect", "connect_ex", "bind", "listen", "accept"),
     *("send", "sendall", "sendto", "sendmsg", "recv", "recvfrom", "recvmsg"),
@@ -76,19 +74,6 @@ WAITS: Final = "waiting in a thread, or for one, cannot be simulated; use a fake
 """What to say of a wait between a thread and the loop, or another thread."""
 
 _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PTH118 - of a text
-
-
-def is_machinery(file: str) -> bool:
-    """Tell whether a source file is the standard library's or effactor's own."""
-    if file.startswith(OWN_FOLDERS):
-        return True
-    return file.startswith((_STDLIB, "<frozen")) and "site-packages" not in file
-
-
-@cache
-def is_users(file: str) -> bool:
-    """Tell whether a source file is the user's own: neither machinery nor an installed library."""
-    return "site-packages" not in file and not is_machinery(file)
 
 
 def _keeps_its_names(file: str) -> bool:
@@ -117,11 +102,6 @@ def call_site() -> str:
             break  # the frames before only started the simulation
         frame = frame.f_back
     return line_of(library or frame)
-
-
-def line_of(frame: FrameType) -> str:
-    """Name the line that a frame is in."""
-    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119
 
 
 def waits_at(task: asyncio.Task[Any]) -> str:

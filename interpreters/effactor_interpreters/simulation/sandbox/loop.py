@@ -53,14 +53,14 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.errors import Livelock
+from effactor_interpreters.fibers.places import frames_of, is_users
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import SOON, TIMEOUT, VirtualTimer
-from effactor_interpreters.simulation.events.wake_ups import frames_of
-from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape, is_users
+from effactor_interpreters.simulation.sandbox.guard import AWAIT_IT, escape
 from effactor_interpreters.simulation.sandbox.network import NetworkLoop
 from effactor_interpreters.simulation.sandbox.patches import current_world
 

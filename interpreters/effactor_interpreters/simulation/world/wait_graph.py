@@ -19,13 +19,12 @@ from effactor.programs._program import Always, FlatMap
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.coordination import Waiting
 from effactor_interpreters.fibers.forks import ForkWait
-from effactor_interpreters.fibers.frames import ENSURE, SCOPE, branches_of
+from effactor_interpreters.fibers.frames import ENSURE, branches_of
+from effactor_interpreters.fibers.places import frames_of, is_users, line_of
 from effactor_interpreters.runtime.dispatch.driver import Driver
 from effactor_interpreters.runtime.messages.envelope import opened
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
-from effactor_interpreters.simulation.events.wake_ups import frames_of
-from effactor_interpreters.simulation.sandbox.guard import is_users, line_of
 from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
 
 if TYPE_CHECKING:
@@ -311,21 +310,17 @@ class WaitForGraph:
 def _on_stack(fiber: Fiber) -> tuple[tuple[Handle, ...], list[Fiber]]:
     """Find what a fiber is going to give back, and the forks that end with it."""
     held: list[Handle] = []
-    scopes = [fiber.scope]
     frames = fiber.frames
     while frames is not None:
         kind, payload, frames = frames
-        if kind == SCOPE:
-            scopes.append(payload.outer)
-        elif kind == ENSURE and isinstance(payload, FlatMap):
+        if kind == ENSURE and isinstance(payload, FlatMap):
             function: Any = payload.function
             release = function.program if isinstance(function, Always) else None
             if isinstance(release, SemaphoreRelease):
                 held.append(release.semaphore)
             elif isinstance(release, QueueDone):
                 held.append(release.queue)
-    members = [member for scope in scopes if scope is not None for member in scope.members]
-    return tuple(held), [member.fiber for member in members]
+    return tuple(held), [member.fiber for scope in fiber.scopes() for member in scope.members]
 
 
 def _ends(fiber: Fiber) -> Iterator[Fiber]:

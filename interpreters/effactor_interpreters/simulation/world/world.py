@@ -604,9 +604,8 @@ class SimulatedWorld:
         asker = self.sender() if envelope is None else envelope.source
         return Returning(self, reply, source.ref.path, asker, notice="end" if what == "end" else "")
 
-    def signals(self, callback: Callable[[str], object]) -> Any:
+    def signals(self, system: System, callback: Callable[[str], object]) -> Any:
         """Refuse, because a simulation receives no signals."""
-        del callback
         raise escape("serve", "a simulation receives no signals; call system.shutdown() instead")
 
     def promise(self, cell: Cell) -> asyncio.Future[Any]:

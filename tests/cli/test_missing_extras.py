@@ -1,0 +1,182 @@
+"""Without an extra, every command prints one line that says what to install."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+
+import click
+import pytest
+from shell import Shell
+
+import effactor.__main__
+from effactor.cli._main import _COMMANDS  # pyright: ignore[reportPrivateUsage]
+
+# By module: its extra, and a line of the user's that needs it.
+NEEDS = {
+    "redis": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "hiredis": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "msgspec": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "confluent_kafka": ("kafka", 'KafkaBroker("kafka://127.0.0.1:1")'),
+    "yaml": ("yaml", 'from_yaml("agent: a", Registry())'),
+    "cronsim": ("cron", 'App("a").crontab("* * * * *")(nothing)'),
+    "hypothesis": ("testing", "import effactor.testing"),
+    "lupa": ("testing", "RedisModel()"),
+    "cloudpickle": ("processes", "import effactor_interpreters.hosts.copies"),
+    "temporalio": ("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
+    "asyncpg": ("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
+}
+SIMULATED = {"temporalio", "asyncpg"}  # a simulation needs neither
+
+NEEDY = """
+import asyncio
+from effactor import *
+from effactor.flow import Registry, from_yaml
+from effactor.interpreters import Durable, KafkaBroker, RedisBroker, RedisModel, Simulation
+from effactor.stream_agents import App
+
+async def nothing(): ...
+
+def need():
+    {line}
+
+class Needy(Actor):
+    def on_receive(self, message):
+        need()
+
+def plain():
+    return pure(None).map(lambda _: need())
+
+def asking():
+    return free_spawn(Needy).bind(lambda ref: free_ask(ref, 1))
+
+asks = asking()
+
+async def grouped():
+    async def part():
+        need()
+    async with asyncio.TaskGroup() as group:
+        group.create_task(part())
+
+app = App("needy")
+"""
+
+LOADING = [
+    "run early:plain",
+    "dry-run early:plain",
+    "simulate early:plain",
+    "replay early:plain token",
+    "worker early",
+    "runs check needy.db early",
+    "flow validate flow.json --registry early",
+    "flow draw flow.json --registry early",
+    "flow schema --registry early",
+]
+RUNNING = [
+    "run needy:plain",
+    "run needy:asking",
+    "run needy:grouped",
+    "dry-run needy:plain",
+    "dry-run needy:need",
+]
+SIMULATING = ["simulate needy:need", "simulate needy:asks --json", "replay needy:need {token}"]
+TOPICS = [
+    "topics lag",
+    "topics groups",
+    "topics remove-group a b",
+    "topics dead-letters list",
+    "topics dead-letters resend",
+    "topics dead-letters drop --all",
+]
+KAFKA = [f"{command} --broker kafka://127.0.0.1:1" for command in TOPICS]
+
+CASES = [
+    *((module, NEEDS[module][0], command) for module in NEEDS for command in LOADING + RUNNING),
+    *((m, NEEDS[m][0], command) for m in NEEDS if m not in SIMULATED for command in SIMULATING),
+    *((module, "redis", it) for module in ("redis", "hiredis", "msgspec") for it in TOPICS),
+    *(("confluent_kafka", "kafka", command) for command in KAFKA),
+    *(("msgspec", "kafka", command) for command in KAFKA),
+    ("msgspec", "topics", "worker needy"),
+    ("yaml", "yaml", "flow validate flow.yaml"),
+    ("yaml", "yaml", "flow draw flow.yaml"),
+    ("yaml", "yaml", "flow draw flow.json --format yaml --registry steps"),
+    (
+        "asyncpg",
+        "postgres",
+        "runs prune needy.db --older-than 1 --store postgresql://127.0.0.1:1/a",
+    ),
+]
+
+
+def commands(group: object = None, path: str = "") -> list[str]:
+    """List all commands and subcommands."""
+    if group is None:
+        modules = {name: import_module(f"effactor.cli.{it[0]}") for name, it in _COMMANDS.items()}
+        found = {name: getattr(it, name.replace("-", "_")) for name, it in modules.items()}
+    elif isinstance(group, click.Group):
+        found = dict(group.commands)
+    else:
+        return [path.strip()]
+    return [each for name, it in found.items() for each in commands(it, f"{path} {name}")]
+
+
+def hide(monkeypatch: pytest.MonkeyPatch, package: str) -> None:
+    for name in {package, *(it for it in sys.modules if it.startswith(f"{package}."))}:
+        monkeypatch.setitem(sys.modules, name, None)
+    for name in ("effactor.testing", "effactor_interpreters.hosts.copies"):  # they check on import
+        monkeypatch.delitem(sys.modules, name, raising=False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("module", "extra", "command"), CASES)
+def test_a_missing_extra_gives_one_line(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch, module: str, extra: str, command: str
+) -> None:
+    from effactor import pure
+    from effactor.interpreters import simulate
+
+    # Imported without the module, these would stay broken for later tests.
+    import_module("redis.asyncio")
+    for name in ("redis.broker", "redis.model", "kafka.broker"):
+        import_module(f"effactor_interpreters.brokers.{name}")
+    shell.write("needy.py", NEEDY.format(line=NEEDS[module][1]))
+    shell.write("early.py", "from needy import *\nneed()")
+    shell.write("steps.py", "def same(value: int) -> int: return value")
+    shell.write("flow.json", FLOW)
+    shell.write("flow.yaml", FLOW)
+    if command.startswith("runs"):
+        shell.write(
+            "make.py",
+            """
+            from effactor.interpreters import Durable
+            async def file(system):
+                async with Durable(system, "needy.db", []): ...
+            """,
+        )
+        assert shell.effactor("run", "make:file").status == 0
+    token = simulate(pure(None)).token
+    hide(monkeypatch, module)
+    said = shell.effactor(*command.format(token=token).split(), *["--guided"] * ("{" in command))
+    assert (said.status, said.out, said.err.count("\n")) == (2, "", 1), said
+    assert f"pip install 'effactor[{extra}]'" in said.err
+
+
+FLOW = '{"flow": [{"pure": "same"}]}'
+
+
+@pytest.mark.parametrize("module", ["click", "rich"])
+def test_every_command_needs_the_extra_cli(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], module: str
+) -> None:
+    every = commands()
+    hide(monkeypatch, module)
+    for command in every:
+        monkeypatch.setattr(sys, "argv", ["effactor", *command.split()])
+        assert effactor.__main__.main() == 2
+        said = capsys.readouterr().err
+        assert said == "effactor: the command line needs: pip install 'effactor[cli]'\n"
+
+
+def test_the_table_has_every_command_that_can_need_an_extra() -> None:
+    without = [it for it in commands() if not any(case[2].startswith(it) for case in CASES)]
+    assert without == ["runs list", "runs show", "runs signal", "runs cancel"]  # only SQLite

@@ -1,0 +1,283 @@
+"""`system.dump()` and SIGUSR1 tell who waits for whom, for how long and at which line."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import re
+import signal
+import socket
+import threading
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Do,
+    Message,
+    Program,
+    free_ask,
+    free_call,
+    free_sleep,
+    pool,
+    program,
+    traverse,
+    zip_,
+)
+from effactor.actors import MemoryMailbox
+from effactor.interpreters import Simulation, simulate
+
+LINES = Path(__file__).read_text(encoding="utf-8").splitlines()
+
+
+def at(mark: str) -> str:
+    """Name the line of this file that ends with the comment *mark*."""
+    [number] = [n for n, line in enumerate(LINES, 1) if line.endswith(f"# {mark}")]
+    return f"at test_dump.py:{number} in"
+
+
+def dumped(system: ActorSystem) -> str:
+    system.dump(text := io.StringIO())
+    return text.getvalue()
+
+
+def timeless(system: ActorSystem) -> str:
+    return re.sub(r"for \d+\.\d s", "for T", dumped(system))
+
+
+@dataclass(frozen=True)
+class Get(Message[None]):
+    password: str = "hunter2"  # noqa: S105 - it must not be shown
+
+
+class Locked(Actor[Any]):
+    async def on_receive(self, message: Any) -> None:
+        async with (lock := asyncio.Lock()):
+            await lock.acquire()  # lock
+
+
+class Front(Actor[Any]):
+    def __init__(self, back: ActorRef[Any]) -> None:
+        self.back = back
+
+    async def on_receive(self, message: Any) -> None:
+        await asyncio.sleep(2)  # nap
+        await self.back.ask(message)  # asks
+
+
+async def client(ref: ActorRef[Any]) -> None:
+    await ref.ask(Get())  # client
+
+
+async def flood(ref: ActorRef[Any]) -> None:
+    while True:
+        await ref.tell(Get())  # flood
+
+
+async def log_in(password: str) -> None:
+    await asyncio.Event().wait()  # event
+
+
+@program
+def part(ref: ActorRef[Any]) -> Do[None, Any]:
+    yield from free_sleep(1)
+    yield from free_ask(ref, Get()).timeout(100)  # part
+
+
+@program
+def checkout(ref: ActorRef[Any]) -> Do[None, Any]:
+    yield from free_sleep(50).fork()
+    yield from zip_(part(ref).named("stock"), free_call(log_in, "hunter2"))  # both
+
+
+async def end(system: ActorSystem, *tasks: asyncio.Task[Any]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+    await system.shutdown("now")
+
+
+def test_a_chain_of_waits_is_shown_from_the_oldest_wait_on(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    async def scenario(sim: Simulation) -> None:
+        back = await sim.system.spawn(Locked, "back")
+        front = await sim.system.spawn(partial(Front, back), "front")
+        await sim.system.spawn(Locked, "idle")
+        await back.tell(Get())
+        await asyncio.sleep(1)
+        task = asyncio.create_task(client(front))
+        await asyncio.sleep(1)
+        assert f"/front waits for sleep() for 1.0 s {at('nap')}" in dumped(sim.system)
+        await asyncio.sleep(8)
+        sim.system.dump()
+        await end(sim.system, task)
+
+    assert simulate(scenario).error is None
+    assert capsys.readouterr().out.splitlines() == [
+        "/sim (actors: 3, waiting messages: 1)",
+        f"  /back waits for Lock.acquire() for 10.0 s {at('lock')} Locked.on_receive",
+        f"  a task waits for /sim/front (Get) for 9.0 s {at('client')} client",
+        f"  /front waits for /sim/back (Get) for 7.0 s {at('asks')} Front.on_receive",
+        "  mailbox of /back: 1",
+    ]
+
+
+@pytest.mark.parametrize("who", ["the program checkout", "/shop"])
+def test_each_branch_and_fork_of_a_program_has_its_line_and_its_time(who: str) -> None:
+    class Shop(Actor[Any]):
+        def on_receive(self, message: ActorRef[Any]) -> Program[None, Any]:
+            return checkout(message)
+
+    async def scenario(sim: Simulation) -> str:
+        back, shop = await sim.system.spawn(Locked, "back"), await sim.system.spawn(Shop, "shop")
+        work = shop.ask(back) if who == "/shop" else sim.system.run_free(checkout(back))
+        task = asyncio.ensure_future(work)
+        await asyncio.sleep(5)
+        text = dumped(sim.system)
+        await end(sim.system, task)
+        return text
+
+    text = simulate(scenario).value
+    name = re.escape(who) + r"( \(.*\))? waits for "
+    assert re.search(rf"{who} \(.*stock.*/sim/back \(Get\) for 4.0 s {at('part')} part\n", text)
+    assert re.search(rf"{name}call log_in for 5.0 s {at('both')} checkout\n", text)
+    assert re.search(rf"{name}the end of a sleep of 50 s for 5.0 s", text)
+    assert f"a task waits for Event.wait() {at('event')} log_in\n" in text
+    assert "hunter2" not in text
+
+
+async def test_pools_overlapping_handlers_and_full_mailboxes_are_shown(system: ActorSystem) -> None:
+    refs = [
+        await system.spawn(pool(Locked, 2), "pool", mailbox=MemoryMailbox(3)),
+        await system.spawn(Locked, "wide", concurrency=2, mailbox=MemoryMailbox(4)),
+    ]
+    tasks = [asyncio.create_task(flood(ref)) for ref in refs]
+    await asyncio.sleep(0.01)
+    text = timeless(system)
+    await end(system, *tasks)
+    waiting = re.findall(rf"(\S+) waits for Lock.acquire\(\)(?: for T)? {at('lock')}", text)
+    assert sorted(waiting) == ["/pool/1", "/pool/2", "/wide", "/wide"]
+    assert f"/pool (room in its mailbox) for T {at('flood')}" in text
+    assert "mailbox of /pool: " in text
+
+
+def test_a_dump_does_not_change_a_simulation() -> None:
+    async def scenario(sim: Simulation, *, dumps: bool) -> None:
+        task = asyncio.create_task(sim.system.run_free(checkout(await sim.system.spawn(Locked))))
+        await asyncio.sleep(5)
+        if dumps:
+            dumped(sim.system)
+        await end(sim.system, task)
+
+    assert len({simulate(partial(scenario, dumps=it)).digest for it in (False, True)}) == 1
+
+
+@pytest.mark.slow
+async def test_the_length_does_not_grow_with_the_number_of_actors() -> None:
+    async with ActorSystem() as system:
+        refs = [await system.spawn(Locked) for _ in range(100_000)]
+        task = asyncio.create_task(system.run_free(traverse(refs[:1000] * 2, ask_for_ever)))
+        while sum(system.waiting_messages().values()) < 1000:  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+        text = dumped(system)
+        await end(system, task)
+    assert text.startswith(f"/{system.name} (actors: 100,000, waiting messages: 1,000)\n")
+    assert "... and 995 more at this line" in text
+    assert len(text.splitlines()) < 40
+
+
+def ask_for_ever(ref: ActorRef[Any]) -> Program[None, Any]:
+    return free_ask(ref, Get())
+
+
+class Blocking(Actor[Any]):
+    def on_receive(self, message: tuple[threading.Event, threading.Event]) -> None:
+        _ = message[0].set(), message[1].wait(60)  # blocks
+
+
+async def test_a_handler_in_a_thread_has_its_line_and_the_next_one_waits_for_the_thread() -> None:
+    begun, free = threading.Event(), threading.Event()
+    async with ActorSystem(dispatchers={"one": 1}) as system:
+        for name in "ab":
+            await (await system.spawn(Blocking, name, dispatcher="one")).tell((begun, free))
+        await asyncio.to_thread(begun.wait)
+        text = timeless(system)
+        free.set()
+    assert f"/a runs in a thread for T {at('blocks')} Blocking.on_receive" in text
+    assert "/b waits for a free thread for T\n" in text
+
+
+def test_a_handler_on_a_host_waits_for_its_host() -> None:
+    async def scenario(sim: Simulation) -> str:
+        await (await sim.system.spawn(Locked, "far", dispatcher="process")).tell(Get())
+        await asyncio.sleep(3)
+        text = dumped(sim.system)
+        await end(sim.system)
+        return text
+
+    assert "/far waits for its host for 3.0 s" in simulate(scenario).value
+
+
+async def test_a_handler_that_reads_a_socket_is_shown() -> None:
+    class Reading(Actor[Any]):
+        async def on_receive(self, message: asyncio.StreamReader) -> None:
+            await message.readline()  # socket
+
+    one, other = socket.socketpair()
+    reader, writer = await asyncio.open_connection(sock=one)
+    async with ActorSystem() as system:
+        reply = (await system.spawn(Reading, "reader")).ask_nowait(reader)
+        await asyncio.sleep(0)
+        text = timeless(system)
+        other.close()
+        await reply
+    writer.close()
+    await writer.wait_closed()
+    assert f"/reader waits for StreamReader.readline() for T {at('socket')}" in text
+
+
+@pytest.mark.parametrize("by", ["signal", "thread"])
+async def test_a_handler_that_blocks_the_event_loop_is_named(
+    by: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    begun, free, main = threading.Event(), threading.Event(), threading.get_ident()
+    seen: list[str] = []
+
+    def operate() -> None:
+        begun.wait()
+        if by == "signal":
+            signal.pthread_kill(main, signal.SIGUSR1)  # its own handler frees the actor
+        else:
+            seen.append(dumped(system))
+            free.set()
+
+    def own(*_: object) -> None:
+        seen.append(capfd.readouterr().err)
+        threading.Thread(target=free.set).start()  # this thread may hold the event's lock
+
+    before = signal.signal(signal.SIGUSR1, own)
+    try:
+        async with ActorSystem() as system:
+            serving = asyncio.create_task(system.serve())
+            await asyncio.sleep(0)
+            (operator := threading.Thread(target=operate)).start()
+            await (await system.spawn(Blocking, "slow")).ask((begun, free))
+            operator.join()
+            assert not serving.done()
+        await serving
+        assert signal.getsignal(signal.SIGUSR1) is own
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert f"/slow runs {at('blocks')} Blocking.on_receive" in seen[0]
+    assert f"the event loop runs {at('blocks')}" in seen[0]
+
+
+def test_a_system_that_has_not_started_has_a_dump() -> None:
+    assert dumped(ActorSystem("new")) == "/new (actors: 0, waiting messages: 0)\n"
