@@ -5,12 +5,11 @@ from typing import TYPE_CHECKING
 from effactor._lazy import public_names
 from effactor.agents._agent import AgentActor, AgentCard
 from effactor.agents._events import StreamEvent, StreamItem, StreamResult, TaskEvent
-from effactor.agents._models import ChatMessage, LanguageModel, ModelAgent
+from effactor.agents._models import ChatMessage, LangChainModel, LanguageModel, ModelAgent
 from effactor.agents._task import Assignment, Task, TaskResult, TaskStatus
 
 if TYPE_CHECKING:
-    from effactor.agents._chat_completions import ChatCompletions
-    from effactor.agents._langchain import LangChainModel
+    from effactor.agents._pydantic_ai import PydanticAgent
     from effactor.agents._run import AgentRun
     from effactor.agents._system import AgentSystem
 
@@ -21,11 +20,11 @@ __all__ = [
     "AgentRun",
     "AgentSystem",
     "Assignment",
-    "ChatCompletions",
     "ChatMessage",
     "LangChainModel",
     "LanguageModel",
     "ModelAgent",
+    "PydanticAgent",
     "StreamEvent",
     "StreamItem",
     "StreamResult",
@@ -39,8 +38,7 @@ __all__ = [
 _HOMES = {
     "AgentRun": "effactor.agents._run",
     "AgentSystem": "effactor.agents._system",
-    "ChatCompletions": "effactor.agents._chat_completions",
-    "LangChainModel": "effactor.agents._langchain",
+    "PydanticAgent": "effactor.agents._pydantic_ai",
 }
 
 if not TYPE_CHECKING:

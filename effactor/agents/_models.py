@@ -1,22 +1,33 @@
-"""Language models: their protocol, chat messages, and an agent that uses a model."""
+"""Language models: their protocol, an agent that uses one, and the adapter for LangChain."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias, final
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, check_type
+from effactor._arguments import check_choice, check_type, imported
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
+from effactor.errors import ModelFailed
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-Role: TypeAlias = Literal["system", "user", "assistant"]
+    from langchain_core.messages import BaseMessage
+    from langchain_core.runnables import Runnable
 
-_ROLES: Final = ("system", "user", "assistant")
+_AT_LIMIT: Final = "the response reached the limit of tokens", "allow more tokens"
+_FOR_TOOL: Final = "the model called a tool instead of replying", "for tools, use a PydanticAgent"
+_FILTERED: Final = "a content filter stopped the response", "change the request"
+INCOMPLETE: Final[dict[str | None, tuple[str, str]]] = {
+    **dict.fromkeys(("length", "max_tokens"), _AT_LIMIT),
+    **dict.fromkeys(("tool_calls", "function_call", "tool_use"), _FOR_TOOL),
+    **dict.fromkeys(("content_filter", "guardrail_intervened", "safety"), _FILTERED),
+    "refusal": ("the model refused the request", "change the request"),
+}
+"""What happened, and what to do, for each `finish_reason` of a response that is not whole."""
 
 
 @final
@@ -29,12 +40,12 @@ class ChatMessage:
         content: The text.
     """
 
-    role: Role
+    role: Literal["system", "user", "assistant"]
     content: str
 
     def __post_init__(self) -> None:
         """Check the fields."""
-        check_choice("ChatMessage", "role", self.role, _ROLES)
+        check_choice("ChatMessage", "role", self.role, ("system", "user", "assistant"))
         check_type("ChatMessage", "content", self.content, str, "a string")
 
 
@@ -110,3 +121,69 @@ class ModelAgent(AgentActor[str, str]):
             if close is not None:
                 await close()
         return "".join(answer)
+
+
+@dataclass(frozen=True)
+class LangChainModel:
+    """A language model from a LangChain Runnable: `LangChainModel(ChatOpenAI(...))`.
+
+    It needs `effactor[langchain]`.
+
+    Attributes:
+        runnable: The Runnable. It gets a list of LangChain messages, and returns messages or
+            strings.
+        name: Name of the Runnable. Errors contain this name and not its repr, which may contain an
+            API key.
+    """
+
+    runnable: Runnable[Any, Any] = field(repr=False)
+    name: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        """Check the runnable."""
+        runnables = imported("LangChainModel", "langchain_core.runnables", "LangChain", "langchain")
+        given: Any = self.runnable
+        if not isinstance(given, runnables.Runnable):
+            raise TypeError(
+                "LangChainModel: runnable must be a Runnable of LangChain, got a "
+                f"{type(given).__name__}; for a function, write RunnableLambda(function)"
+            )
+        object.__setattr__(self, "name", given.get_name())
+
+    async def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
+        """Send a conversation to the model, and stream its response.
+
+        Args:
+            messages: The conversation.
+
+        Yields:
+            The parts of the response.
+
+        Raises:
+            ModelFailed: If the response is incomplete or calls a tool.
+            TypeError: If the runnable returns neither messages nor strings.
+            Exception: Any exception of the runnable.
+        """
+        from langchain_core.messages import BaseMessage, convert_to_messages
+
+        given = convert_to_messages([(each.role, each.content) for each in messages])
+        async for part in self.runnable.astream(given):
+            if isinstance(part, BaseMessage):
+                self._check_whole(part)
+            text = part.text if isinstance(part, BaseMessage) else part
+            if not isinstance(text, str):
+                raise TypeError(
+                    "LangChainModel: the runnable must return messages or strings, got "
+                    f"{quoted(part)}; add StrOutputParser() to its end"
+                )
+            if text:
+                yield str(text)
+
+    def _check_whole(self, part: BaseMessage) -> None:
+        # Each provider has another name for it: finish_reason, stop_reason, done_reason.
+        said = [each for each in part.response_metadata.values() if isinstance(each, str)]
+        if getattr(part, "tool_calls", None) or getattr(part, "invalid_tool_calls", None):
+            said.append("tool_calls")
+        for each in said:
+            if each.lower() in INCOMPLETE:
+                raise ModelFailed(self.name, *INCOMPLETE[each.lower()])

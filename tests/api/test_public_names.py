@@ -132,7 +132,7 @@ def test_a_simulation_shows_public_names() -> None:
 def test_help_needs_no_extra() -> None:
     program = """
 import inspect, pydoc, sys
-extras = "httpx", "langchain_core", "msgspec", "opentelemetry", "redis", "yaml"
+extras = "langchain_core", "msgspec", "opentelemetry", "pydantic_ai", "redis", "yaml"
 sys.modules |= dict.fromkeys(extras)  # as if they were not installed
 import effactor.interpreters
 modules = [effactor, *(each for _, each in inspect.getmembers(effactor, inspect.ismodule))]

@@ -21,7 +21,7 @@ enable_error_code = unused-awaitable
 disable_error_code = empty-body
 
 # Neither file has to do with them, and they bring 1,700 modules to read.
-[mypy-httpx.*,langchain_core.*]
+[mypy-langchain_core.*,pydantic_ai.*]
 follow_imports = skip
 
 [mypy-exact]
