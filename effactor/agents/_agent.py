@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import typing
+from asyncio import CancelledError
 from dataclasses import dataclass, replace
 from functools import partial
 from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
@@ -18,6 +19,7 @@ from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.agents._events import CURRENT, Span, StreamResult, outlet_of
 from effactor.agents._task import Assignment, Out, Task, TaskResult
+from effactor.errors import Failed
 from effactor.programs._environment import free_call
 from effactor.programs._retries import checked_schedule
 from effactor.programs._structure import is_program
@@ -210,7 +212,12 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             attempt = attempt.named(f"the task of {type(self).__name__}").timeout(limit)
         if retries is not None:
             attempt = attempt.retry(retries)
-        return await self.context.run_free(attempt)
+        try:
+            return await self.context.run_free(attempt)
+        except Failed as error:
+            if isinstance(error.__cause__, CancelledError):  # as without a limit and retries
+                raise error.__cause__ from None
+            raise
 
     async def _attempt(self, given: In, execute: Callable[[In], Any]) -> Any:
         return await self._output(execute(given))

@@ -13,7 +13,7 @@ from effactor.agents._models import INCOMPLETE
 from effactor.errors import ModelFailed
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterable, Sequence
+    from collections.abc import AsyncIterable, AsyncIterator, Sequence
 
     from pydantic_ai import AgentRunResult, UserContent
     from pydantic_ai.agent import AbstractAgent
@@ -25,9 +25,9 @@ Out = TypeVar("Out", default=str)
 class PydanticAgent(AgentActor[In, Out]):
     """An agent that runs an agent of pydantic-ai: `class Triage(PydanticAgent[str, Ticket])`.
 
-    It needs `effactor[pydantic-ai]`. Subscribers of its task get the model's text as chunks. They
-    get all other events of pydantic-ai, such as calls of tools and parts of a structured output, as
-    progress. Cancelling the task cancels the request to the model and the running tools.
+    It needs `effactor[pydantic-ai]`. Subscribers of its task get the model's text as chunks, and
+    each call of a tool as progress: `{"tool": name, "args": arguments}`. A structured output comes
+    whole, at the end. Cancelling the task cancels the request to the model and the running tools.
     """
 
     agent: AbstractAgent[Any, Out]
@@ -84,7 +84,6 @@ class PydanticAgent(AgentActor[In, Out]):
         from pydantic_ai import RunCancelled
         from pydantic_ai.capabilities import ProcessEventStream
 
-        # A capability, because `event_stream_handler=` would replace the agent's own handler.
         capabilities = [*options.pop("capabilities", ()), ProcessEventStream[Any](self._forward)]
         options = {"deps": self.deps, "infer_name": False, **options}
         try:
@@ -100,13 +99,18 @@ class PydanticAgent(AgentActor[In, Out]):
             raise ModelFailed(str(response.model_name), *INCOMPLETE[response.finish_reason])
         return result
 
-    async def _forward(self, _context: object, events: AsyncIterable[object]) -> None:
-        from pydantic_ai import PartDeltaEvent, PartStartEvent, TextPart, TextPartDelta
+    async def _forward(self, _context: object, events: AsyncIterable[Any]) -> AsyncIterator[Any]:
+        from pydantic_ai import messages
 
+        # Not the events themselves: their timestamps would differ between runs of one simulation.
         async for event in events:
-            match event:
-                case PartStartEvent(part=TextPart(text)) | PartDeltaEvent(delta=TextPartDelta(text)):
-                    if text:
-                        await self.emit_chunk(text)
+            match getattr(event, "delta", None) or event:
+                case messages.PartStartEvent(part=messages.TextPart(text)) if text:
+                    await self.emit_chunk(text)
+                case messages.TextPartDelta(text) if text:
+                    await self.emit_chunk(text)
+                case messages.FunctionToolCallEvent(part=call):
+                    await self.emit_progress({"tool": call.tool_name, "args": call.args})
                 case _:
-                    await self.emit_progress(event)
+                    pass
+            yield event

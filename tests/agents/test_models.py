@@ -1,4 +1,4 @@
-"""Agents let language models answer: their own, those behind HTTP endpoints, and LangChain's."""
+"""Agents let language models answer: their own."""
 
 from __future__ import annotations
 

@@ -16,8 +16,12 @@ STREAMED = "text/event-stream"
 
 def event(text: str | None, **more: Any) -> str:
     """Write a part of an answer as OpenAI does, with more fields of its choice."""
-    choice = {"delta": {"content": text}, **more}
-    return f"data: {json.dumps({'object': 'chat.completion.chunk', 'choices': [choice]})}\n\n"
+    choice = {"index": 0, "delta": {"content": text}, **more}
+    chunk = {"id": "1", "object": "chat.completion.chunk", "created": 1, "model": "small"}
+    return f"data: {json.dumps(chunk | {'choices': [choice]})}\n\n"
+
+
+END = event(None, finish_reason="stop") + "data: [DONE]\n\n"
 
 
 @dataclass

@@ -5,14 +5,14 @@ python research.py "Who can declare war?"
 
 import argparse
 import asyncio
-import os
 import sys
 from collections.abc import Callable
+from functools import partial
 
 from rich.console import Console
 from rich.live import Live
 
-from effactor.agents import AgentRun, AgentSystem, ChatCompletions, TaskEvent
+from effactor.agents import AgentRun, AgentSystem, TaskEvent
 from effactor.errors import ModelFailed
 from effactor.flow import Flow, agent, loop
 from researchers import Answer, Assistant, Critic, FactChecker, Search, Writer, judge, settle
@@ -62,12 +62,14 @@ def main() -> int:
         parser.error("--endpoint and --model must be used together")
     if given.endpoint is None:
         Assistant.model = StandIn(pause=0.01)
+    elif not given.endpoint.startswith(("http://", "https://")):
+        parser.error(f"--endpoint must begin with http:// or https://, got {given.endpoint!r}")
     else:
-        key = os.environ.get("OPENAI_API_KEY")
         try:
-            Assistant.model = ChatCompletions(given.endpoint, given.model, api_key=key)
-        except ValueError as error:
-            parser.error(f"--endpoint: {error}")
+            from endpoint import Model
+        except ImportError:
+            parser.error("--endpoint needs pydantic-ai: pip install 'pydantic-ai-slim[openai]'")
+        Assistant.real = partial(Model, given.endpoint, given.model)
 
     console = Console()
     try:
@@ -75,7 +77,7 @@ def main() -> int:
     except KeyboardInterrupt:
         console.print("\ncancelled")
         return 130
-    except ModelFailed as error:
+    except (ModelFailed, RuntimeError) as error:  # the errors of pydantic-ai are RuntimeErrors
         console.print(f"\n{error}", markup=False, highlight=False)
         return 1
     console.print(f"\n{found.text}", markup=False, highlight=False)

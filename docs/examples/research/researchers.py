@@ -1,9 +1,11 @@
 """The agents that research a question, and the data that they exchange."""
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
+from typing import ClassVar
 
 from typing_extensions import override
 
@@ -49,6 +51,14 @@ class Assistant(ModelAgent):
     """Base class of the agents that use the language model. `research.py --endpoint` changes it."""
 
     model: LanguageModel | None = StandIn()
+    real: ClassVar[Callable[[str], AgentActor[str, str]] | None] = None  # takes the system prompt
+
+    @override
+    async def execute(self, input: str) -> str:
+        if Assistant.real is None:
+            return await super().execute(input)
+        asked = partial(Assistant.real, self.system_prompt)
+        return (await self.context.ask(asked, Task(input))).output
 
 
 class Author(Assistant):

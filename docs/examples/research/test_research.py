@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from endpoints import event, served
+from endpoints import END, event, served
 
 import researchers
 from broken import YAML, check_ends, failing_search, hanging_search, slow_search
@@ -24,6 +24,7 @@ from stand_in import StandIn
 @pytest.fixture(autouse=True)
 def _stand_in(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Assistant, "model", StandIn())
+    monkeypatch.setattr(Assistant, "real", None)
 
 
 def ask(question: str) -> Answer:
@@ -167,11 +168,12 @@ def test_ctrl_c_cancels_all_tasks_and_shows_this(
     assert shown.endswith("cancelled\n")
 
 
+@pytest.mark.slow
 async def test_the_command_asks_a_real_endpoint(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("OPENAI_API_KEY", "secret")
-    async with served(event("O"), event("K"), "data: [DONE]\n\n") as endpoint:
+    async with served(event("O"), event("K"), END) as endpoint:
         arguments = ("--endpoint", endpoint.url, "--model", "small", "Who can declare war?")
         assert await asyncio.to_thread(call, monkeypatch, *arguments) == 0
     assert [request["model"] for _, request in endpoint.requests] == ["small", "small"]
@@ -179,11 +181,12 @@ async def test_the_command_asks_a_real_endpoint(
     assert capsys.readouterr().out.endswith("\nOK\n")
 
 
-async def test_an_error_names_the_endpoint(
+@pytest.mark.slow
+async def test_an_error_of_the_endpoint_is_shown(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     async with served("no such model", status="404 Not Found") as endpoint:
         arguments = ("--endpoint", endpoint.url, "--model", "small", "Who can declare war?")
         assert await asyncio.to_thread(call, monkeypatch, *arguments) == 1
     shown = " ".join(capsys.readouterr().out.split())
-    assert f"{endpoint.url}/chat/completions: HTTP status 404: no such model; check" in shown
+    assert "status_code: 404, model_name: small, body: no such model" in shown

@@ -1,6 +1,15 @@
 """Agents with a type and a key that send and publish messages, as in AutoGen's core."""
 
-from effactor.compat.autogen._agents import Agent, RoutedAgent, event, message_handler, rpc
+from effactor.compat.autogen._agents import (
+    Agent,
+    ClosureAgent,
+    RoutedAgent,
+    default_subscription,
+    event,
+    message_handler,
+    rpc,
+    topic_subscription,
+)
 from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
     CancellationToken,
@@ -13,14 +22,13 @@ from effactor.compat.autogen._ids import (
     AgentId,
     AgentMetadata,
     AgentType,
+    DefaultSubscription,
     DefaultTopicId,
     MessageChannel,
     Subscription,
     TopicId,
     TopicPrefixSubscription,
     TopicSubscription,
-    default_subscription,
-    topic_subscription,
 )
 from effactor.compat.autogen._observer import (
     EVENT_LOGGER_NAME,
@@ -30,10 +38,19 @@ from effactor.compat.autogen._observer import (
     MessageHandlerExceptionEvent,
     MessageKind,
     MessageSerializer,
+    try_get_known_serializers_for_type,
 )
 from effactor.errors import MessageDropped as MessageDroppedException
 
-AgentEngine = LocalAgentEngine  # there is one kind
+# Other names, most of them AutoGen's.
+AgentEngine = LocalAgentEngine
+AgentRuntime = LocalAgentEngine
+SingleThreadedAgentRuntime = LocalAgentEngine
+BaseAgent = RoutedAgent
+ClosureContext = ClosureAgent
+TypeSubscription = TopicSubscription
+TypePrefixSubscription = TopicPrefixSubscription
+type_subscription = topic_subscription
 
 __all__ = [
     "EVENT_LOGGER_NAME",
@@ -43,8 +60,13 @@ __all__ = [
     "AgentId",
     "AgentInstantiationContext",
     "AgentMetadata",
+    "AgentRuntime",
     "AgentType",
+    "BaseAgent",
     "CancellationToken",
+    "ClosureAgent",
+    "ClosureContext",
+    "DefaultSubscription",
     "DefaultTopicId",
     "Delivery",
     "DeliveryStage",
@@ -58,13 +80,18 @@ __all__ = [
     "MessageKind",
     "MessageSerializer",
     "RoutedAgent",
+    "SingleThreadedAgentRuntime",
     "Subscription",
     "TopicId",
     "TopicPrefixSubscription",
     "TopicSubscription",
+    "TypePrefixSubscription",
+    "TypeSubscription",
     "default_subscription",
     "event",
     "message_handler",
     "rpc",
     "topic_subscription",
+    "try_get_known_serializers_for_type",
+    "type_subscription",
 ]

@@ -21,12 +21,7 @@ from effactor.actors._stopping import AfterIdle
 from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor.actors._virtual import VirtualId
 from effactor.compat.autogen._agents import Agent
-from effactor.compat.autogen._contexts import (
-    AgentInstantiationContext,
-    CancellationToken,
-    Delivery,
-    MessageHandlerContext,
-)
+from effactor.compat.autogen._contexts import HANDLING, AgentInstantiationContext, Delivery
 from effactor.compat.autogen._observer import EVENTS, AgentConstructionExceptionEvent
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
@@ -38,6 +33,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._middleware import Middleware
     from effactor.actors._stopping import ShutdownMode
+    from effactor.compat.autogen._contexts import CancellationToken
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId
     from effactor.compat.autogen._observer import Observer
@@ -88,7 +84,7 @@ class OverlappingHost(AgentHost, reentrant=True):
     @override
     async def on_started(self) -> None:
         """Wait until the agent is built."""
-        MessageHandlerContext.enter(self._id)  # the handlers inherit it
+        HANDLING.set(self._id)  # the handlers inherit it
         self._agent = await self._agents.find(self._id)
 
     @override
@@ -104,7 +100,7 @@ class Agents:
     def __init__(self, engine: AgentEngine) -> None:
         self._engine = engine
         self._builders: dict[str, tuple[Callable[..., Any], int, type[Any] | None]] = {}
-        self._unfinished: dict[AgentId, Awaitable[Agent]] = {}
+        self.unfinished: dict[AgentId, Awaitable[Agent]] = {}
         self.built: dict[AgentId, Agent] = {}
 
     def register(self, type_: str, builder: Any, expected: type[Any] | None) -> None:
@@ -140,7 +136,7 @@ class Agents:
 
         That is so if the builder returned a coroutine, or failed.
         """
-        if agent_id not in self.built and agent_id not in self._unfinished:
+        if agent_id not in self.built and agent_id not in self.unfinished:
             try:
                 builder, takes, _ = self._builders[agent_id.type]
                 context = (self._engine, agent_id)
@@ -151,7 +147,7 @@ class Agents:
                     return agent
             except Exception as error:
                 made = _Failed(error)
-            self._unfinished[agent_id] = made
+            self.unfinished[agent_id] = made
         return self.built.get(agent_id)
 
     async def find(self, agent_id: AgentId) -> Agent:
@@ -163,14 +159,14 @@ class Agents:
         if agent is None:
             try:
                 with AgentInstantiationContext.populate_context((self._engine, agent_id)):
-                    made = await self._unfinished[agent_id]
+                    made = await self.unfinished[agent_id]
                 agent = self.built[agent_id] = self._checked(agent_id, made)
             except BaseException as error:
                 if EVENTS.isEnabledFor(logging.INFO):
                     EVENTS.info(AgentConstructionExceptionEvent(agent_id=agent_id, exception=error))
                 raise
             finally:
-                del self._unfinished[agent_id]
+                del self.unfinished[agent_id]
         return agent
 
     def _checked(self, agent_id: AgentId, agent: Agent) -> Agent:
@@ -229,6 +225,7 @@ class Turns:
         self._waiting: OrderedDict[object, Callable[[], object]] = OrderedDict()
         self._came = asyncio.Event()
         self.closed: bool = False  # whether nothing waits, and no agent takes messages
+        self.woken: set[object] = set()  # senders that have their turn, and have not gone on yet
         self._has_warned = False
 
     def __len__(self) -> int:
@@ -252,13 +249,18 @@ class Turns:
         """
         loop = asyncio.get_running_loop()
         turn = token.link_future(loop.create_future())
-        key = self.put(partial(settle, turn))
+        key = self.put(partial(self._wake, turn))
         warning = loop.call_later(_PATIENCE, self._warn, log)
         try:
             await turn
         finally:
             warning.cancel()
             self._waiting.pop(key, None)
+            self.woken.discard(turn)
+
+    def _wake(self, turn: object) -> None:
+        self.woken.add(turn)
+        settle(turn)
 
     def _warn(self, log: logging.Logger) -> None:
         if not self._has_warned:
@@ -352,7 +354,7 @@ class Actors:
             return Activation(virtual, name, host, self._props).running()
         path = name.path.removeprefix("/")
         cell = virtual.system.create(None, partial(AgentHost, *arguments), path)
-        cell.variables.run(MessageHandlerContext.enter, agent_id)
+        cell.variables.run(HANDLING.set, agent_id)
         self._plain[agent_id] = cell
         return cell
 

@@ -4,26 +4,27 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from dis import opmap
-from inspect import iscoroutinefunction, unwrap
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, final, overload
+from inspect import isawaitable, iscoroutinefunction, unwrap
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, TypedDict, final, overload
 
-from typing_extensions import TypeVar, override, runtime_checkable
+from typing_extensions import TypeVar, Unpack, override, runtime_checkable
 
 from effactor._quoting import quoted
 from effactor.actors._handler import annotated_types, message_parameter
-from effactor.compat.autogen._contexts import AgentInstantiationContext
-from effactor.compat.autogen._ids import TopicPrefixSubscription, TopicSubscription
+from effactor.compat.autogen._contexts import AgentInstantiationContext, also_spelled
+from effactor.compat.autogen._ids import AgentId, TopicPrefixSubscription, TopicSubscription
 from effactor.errors import Unhandled
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Mapping
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 
     from effactor.compat.autogen._contexts import CancellationToken, MessageContext
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
-    from effactor.compat.autogen._ids import AgentId, AgentMetadata, AgentType, MessageChannel
+    from effactor.compat.autogen._ids import AgentMetadata, AgentType, MessageChannel, Subscription
 
     Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
     F = TypeVar("F", bound=Method)
+    A = TypeVar("A", bound="type[RoutedAgent]")
     Match = Callable[[Any, MessageContext], bool]
 
 _SEND: Final = opmap["SEND"]
@@ -49,12 +50,15 @@ class HandlerDecorator:
     @overload
     def __call__(self, method: F, /) -> F: ...
     @overload
-    def __call__(self, /, *, match: Match | None = None) -> Callable[[F], F]: ...
-    def __call__(self, method: Any = None, /, *, match: Match | None = None) -> Any:
+    def __call__(
+        self, /, *, strict: bool = True, match: Match | None = None
+    ) -> Callable[[F], F]: ...
+    def __call__(self, method: Any = None, /, *, strict: bool = True, match: Any = None) -> Any:
         """Mark a method.
 
         Args:
             method: The method.
+            strict: Has no effect: the type of the result is left to type checkers.
             match: A function of the message and its `MessageContext` that returns whether the
                 method handles the message.
 
@@ -90,9 +94,11 @@ class Handler:
     match: Match | None
 
     @property
-    def takes_all(self) -> bool:
-        """Whether it is for all messages of its classes."""
-        return self.is_rpc is None and self.match is None
+    def condition(self) -> str:
+        """Which messages of its classes it is for, in words; empty for all."""
+        if self.is_rpc is False:
+            return " only if it is published (@event)"
+        return "" if self.match is None else " only if match= accepts it"
 
     def takes(self, message: Any, context: MessageContext) -> bool:
         """Return whether it is for this message, whose class fits."""
@@ -160,14 +166,28 @@ class Agent(Protocol):
         ...
 
 
+class Sending(TypedDict, total=False):
+    """The options of a message; see `LocalAgentEngine.send_message`."""
+
+    cancellation_token: CancellationToken | None
+    message_id: str | None
+
+
 class RoutedAgent:
     """Base class of agents with a handler for each message class.
 
     The handler of the message's class, or else of its nearest base class, handles the message.
     Without a handler, a sent message fails with `Unhandled`, and a published message is ignored.
+    To handle all messages in one method, override `on_message_impl`, as with AutoGen's `BaseAgent`.
 
     Args:
         description: What the agent does.
+
+    Attributes:
+        id: The agent's id.
+        type: The type in its id.
+        runtime: The engine that runs the agent.
+        engine: Another name of `runtime`.
 
     Raises:
         RuntimeError: If it is not created by the builder of an engine.
@@ -185,8 +205,10 @@ class RoutedAgent:
 
     def __init__(self, description: str) -> None:
         """Get the id from the engine that creates the agent."""
-        self._engine = AgentInstantiationContext.current_engine()
-        self._id = AgentInstantiationContext.current_agent_id()
+        self.runtime: AgentEngine = AgentInstantiationContext.current_engine()
+        self.engine: AgentEngine = self.runtime
+        self.id: AgentId = AgentInstantiationContext.current_agent_id()
+        self.type: str = self.id.type
         self._description = description
 
     @override
@@ -197,29 +219,24 @@ class RoutedAgent:
         cls._only_handlers = {
             kind: handlers[0].method
             for kind, handlers in cls._handlers.items()
-            if handlers[0].takes_all
+            if handlers[0].is_rpc is None and handlers[0].match is None
         }
-        own = (cls.on_message, cls.on_unhandled_message)
-        cls.may_wait = own != (RoutedAgent.on_message, RoutedAgent.on_unhandled_message) or any(
+        hooks = ("on_message", "on_message_impl", "on_unhandled_message")
+        is_own = any(getattr(cls, name) is not getattr(RoutedAgent, name) for name in hooks)
+        cls.may_wait = is_own or any(
             not never_waits(each.method) for several in cls._handlers.values() for each in several
         )
 
     @property
-    def id(self) -> AgentId:
-        """The agent's id."""
-        return self._id
-
-    @property
-    def engine(self) -> AgentEngine:
-        """The engine that runs the agent."""
-        return self._engine
-
-    @property
     def metadata(self) -> AgentMetadata:
         """The agent's metadata."""
-        return {"type": self._id.type, "key": self._id.key, "description": self._description}
+        return {"type": self.type, "key": self.id.key, "description": self._description}
 
     def on_message(self, message: Any, ctx: MessageContext) -> Awaitable[Any]:
+        """Handle a message, by `on_message_impl`."""
+        return self.on_message_impl(message, ctx)
+
+    def on_message_impl(self, message: Any, ctx: MessageContext) -> Awaitable[Any]:
         """Call the first matching handler of a message."""
         kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
         method = self._only_handlers.get(kind)
@@ -238,40 +255,30 @@ class RoutedAgent:
             Unhandled: If its sender waits for a reply.
         """
         if ctx.is_rpc:
-            raise Unhandled(str(self.id), message, tuple(kind.__name__ for kind in self._handlers))
+            handled = (
+                kind.__name__ + each.condition
+                for kind, several in self._handlers.items()
+                for each in several
+            )
+            raise Unhandled(str(self.id), message, tuple(dict.fromkeys(handled)))
 
     async def send_message(
-        self,
-        message: Any,
-        recipient: AgentId,
-        *,
-        cancellation_token: CancellationToken | None = None,
-        message_id: str | None = None,
+        self, message: Any, recipient: AgentId, **options: Unpack[Sending]
     ) -> Any:
-        """Send a message as this agent; see `AgentEngine.send_message`."""
-        return await self._engine.send_message(
-            message,
-            recipient,
-            sender=self._id,
-            cancellation_token=cancellation_token,
-            message_id=message_id,
-        )
+        """Send a message as this agent; see `LocalAgentEngine.send_message`."""
+        return await self.runtime.send_message(message, recipient, sender=self.id, **options)
 
     async def publish_message(
         self,
         message: Any,
-        message_channel: MessageChannel,
+        topic_id: MessageChannel | None = None,
         *,
-        cancellation_token: CancellationToken | None = None,
-        message_id: str | None = None,
+        message_channel: MessageChannel | None = None,
+        **options: Unpack[Sending],
     ) -> None:
         """Publish a message as this agent, which does not receive it itself."""
-        await self._engine.publish_message(
-            message,
-            message_channel,
-            sender=self._id,
-            cancellation_token=cancellation_token,
-            message_id=message_id,
+        await self.runtime.publish_message(
+            message, topic_id, message_channel=message_channel, sender=self.id, **options
         )
 
     async def save_state(self) -> Mapping[str, Any]:
@@ -285,9 +292,10 @@ class RoutedAgent:
         """Release resources; by default do nothing."""
 
     @classmethod
+    @also_spelled(engine="runtime")
     async def register(
         cls,
-        engine: AgentEngine,
+        runtime: AgentEngine,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
         factory: Callable[[], Self | Awaitable[Self]],
         *,
@@ -297,7 +305,7 @@ class RoutedAgent:
         """Register a builder of such agents, and subscribe them.
 
         Args:
-            engine: The engine.
+            runtime: The engine.
             type: The name of the new type.
             factory: A function without arguments, `def` or `async def`, that returns an agent. It
                 is called for the first message to the agent.
@@ -311,10 +319,81 @@ class RoutedAgent:
         Raises:
             ValueError: If the type is registered already.
         """
-        made = await engine.register_agent_builder(type, factory, expected_class=cls)
+        made = await runtime.register_agent_builder(type, factory, expected_class=cls)
         if not skip_class_subscriptions:
             for topic in dict.fromkeys(cls.topics):
-                await engine.subscribe(TopicSubscription(topic, made.type))
+                await runtime.subscribe(TopicSubscription(topic, made.type))
         if not skip_direct_message_subscription:
-            await engine.subscribe(TopicPrefixSubscription(f"{made.type}:", made.type))
+            await runtime.subscribe(TopicPrefixSubscription(f"{made.type}:", made.type))
         return made
+
+
+class ClosureAgent(RoutedAgent):
+    """An agent whose only handler is a function, which gets the agent as its `ClosureContext`."""
+
+    @classmethod
+    async def register_closure(
+        cls,
+        runtime: AgentEngine,
+        type: str,  # noqa: A002 - the name that AutoGen has for it
+        closure: Method,
+        *,
+        description: str = "",
+        subscriptions: Callable[
+            [], Iterable[Subscription] | Awaitable[Iterable[Subscription]]
+        ] = tuple,
+        skip_direct_message_subscription: bool = False,
+    ) -> AgentType:
+        """Register a function as the handler of a new type of agents.
+
+        Args:
+            runtime: The engine.
+            type: The name of the new type.
+            closure: An `async def` function of the agent, the message and its `MessageContext`. The
+                annotation of the message defines which messages it handles.
+            description: What the agents do.
+            subscriptions: Returns the subscriptions, such as `[DefaultSubscription()]`.
+            skip_direct_message_subscription: See `register`.
+
+        Returns:
+            The type.
+        """
+
+        class Closure(ClosureAgent):
+            handle = message_handler(closure)
+
+        skips = {"skip_direct_message_subscription": skip_direct_message_subscription}
+        made = await Closure.register(runtime, type, lambda: Closure(description), **skips)
+        with AgentInstantiationContext.populate_context((runtime, AgentId(made, "default"))):
+            found = subscriptions()
+            for each in await found if isawaitable(found) else found:
+                await runtime.subscribe(each)
+        return made
+
+
+@also_spelled(topic="topic_type")
+def topic_subscription(topic_type: str) -> Callable[[A], A]:
+    """Subscribe the agents of a class to a topic when the class is registered.
+
+    Args:
+        topic_type: The topic.
+
+    Returns:
+        A decorator of classes.
+    """
+
+    def subscribed(cls: A) -> A:
+        cls.topics = (*cls.topics, topic_type)
+        return cls
+
+    return subscribed
+
+
+@overload
+def default_subscription(cls: A) -> A: ...
+@overload
+def default_subscription() -> Callable[[A], A]: ...
+def default_subscription(cls: Any = None) -> Any:
+    """Subscribe the agents of a class to the topic `default` of `DefaultTopicId()`."""
+    subscribed: Any = topic_subscription("default")
+    return subscribed if cls is None else subscribed(cls)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from functools import wraps
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import TypeVar
@@ -20,6 +21,27 @@ if TYPE_CHECKING:
     from effactor.compat.autogen._ids import AgentId, MessageChannel
 
 F = TypeVar("F", bound="Future[Any]")
+C = TypeVar("C", bound="Callable[..., Any]")
+
+
+def also_spelled(**ours: str) -> Callable[[C], C]:
+    """Let a function or class take further keywords: `topic="type"` passes `topic=` as `type=`."""
+
+    def decorate(target: Any) -> Any:
+        if isinstance(target, type):
+            target.__init__ = decorate(vars(target)["__init__"])  # type: ignore[misc]
+            return target
+
+        @wraps(target)
+        def respelled(*arguments: Any, **keywords: Any) -> Any:
+            if not keywords:
+                return target(*arguments)
+            renamed = {ours[name]: keywords.pop(name) for name in ours if name in keywords}
+            return target(*arguments, **renamed, **keywords)
+
+        return respelled
+
+    return decorate
 
 
 class CancellationToken(envelope.CancellationToken):
@@ -46,38 +68,39 @@ class CancellationToken(envelope.CancellationToken):
         return future
 
 
-_HANDLING: Final[ContextVar[AgentId | None]] = ContextVar("effactor_engine_handling", default=None)
+HANDLING: Final[ContextVar[AgentId | None]] = ContextVar("effactor_engine_handling", default=None)
 _BUILDING: Final[ContextVar[tuple[AgentEngine, AgentId] | None]] = ContextVar(
     "effactor_engine_building", default=None
 )
 
 
+@also_spelled(message_channel="topic_id")
 @dataclass(slots=True)
 class MessageContext:
     """The metadata of a message, for its handler.
 
     Attributes:
         sender: The agent that sent the message; None for code outside of agents.
-        message_channel: The channel of a published message; None for a message to this agent.
+        topic_id: The channel of a published message; None for a message to this agent.
         is_rpc: Whether the sender waits for the result of the handler.
         cancellation_token: The token that cancels the message and its handler.
         message_id: The id of the message.
     """
 
     sender: AgentId | None
-    message_channel: MessageChannel | None
+    topic_id: MessageChannel | None
     is_rpc: bool
     cancellation_token: CancellationToken
     message_id: str
 
+    @property
+    def message_channel(self) -> MessageChannel | None:
+        """Another name of `topic_id`."""
+        return self.topic_id
+
 
 class MessageHandlerContext:
     """Returns the agent whose handler is running."""
-
-    @staticmethod
-    def current() -> AgentId | None:
-        """Return the agent whose handler is running, or None."""
-        return _HANDLING.get()
 
     @staticmethod
     def agent_id() -> AgentId:
@@ -86,17 +109,10 @@ class MessageHandlerContext:
         Raises:
             RuntimeError: Outside of handlers.
         """
-        agent = _HANDLING.get()
+        agent = HANDLING.get()
         if agent is None:
-            raise RuntimeError(
-                "MessageHandlerContext.agent_id: no handler of an agent is running here"
-            )
+            raise RuntimeError("agent_id: no handler of an agent is running here")
         return agent
-
-    @staticmethod
-    def enter(agent: AgentId) -> None:
-        """Let the code of this context, and the tasks that it makes, act as *agent*."""
-        _HANDLING.set(agent)
 
 
 class AgentInstantiationContext:
@@ -111,6 +127,8 @@ class AgentInstantiationContext:
         """
         return _building()[0]
 
+    current_runtime = current_engine
+
     @staticmethod
     def current_agent_id() -> AgentId:
         """Return the id that the new agent will have.
@@ -122,9 +140,9 @@ class AgentInstantiationContext:
 
     @staticmethod
     @contextmanager
-    def populate_context(context: tuple[AgentEngine, AgentId]) -> Generator[None, None, None]:
+    def populate_context(ctx: tuple[AgentEngine, AgentId]) -> Generator[None, None, None]:
         """Create an agent in this block, also in a test without an engine."""
-        token = _BUILDING.set(context)
+        token = _BUILDING.set(ctx)
         try:
             yield
         finally:

@@ -6,16 +6,22 @@ from asyncio import CancelledError, sleep
 from collections.abc import Sequence
 from functools import lru_cache, partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
 
 from typing_extensions import TypeVar
 
+from effactor._arguments import check_type
 from effactor._quoting import error_text, quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._stopping import When
 from effactor.compat.autogen._actors import Actors, Agents, settle
 from effactor.compat.autogen._agents import Agent
-from effactor.compat.autogen._contexts import CancellationToken, Delivery, MessageContext
+from effactor.compat.autogen._contexts import (
+    CancellationToken,
+    Delivery,
+    MessageContext,
+    also_spelled,
+)
 from effactor.compat.autogen._ids import (
     AgentId,
     AgentMetadata,
@@ -44,6 +50,7 @@ _CHANNELS: Final = 1024
 
 
 A = TypeVar("A", bound=Agent)
+Built: TypeAlias = "A | Awaitable[A]"
 
 
 class LocalAgentEngine:
@@ -133,8 +140,9 @@ class LocalAgentEngine:
     async def publish_message(
         self,
         message: Any,
-        message_channel: MessageChannel,
+        topic_id: MessageChannel | None = None,
         *,
+        message_channel: MessageChannel | None = None,
         sender: AgentId | None = None,
         cancellation_token: CancellationToken | None = None,
         message_id: str | None = None,
@@ -142,14 +150,16 @@ class LocalAgentEngine:
         """Publish a message, without waiting for its handlers.
 
         Each subscribed agent receives it once, except the sender. If one agent fails, the others
-        still receive the message. The arguments are those of `send_message`.
+        still receive the message. Name the channel as *topic_id* or as *message_channel*. The other
+        arguments are those of `send_message`.
         """
-        if not isinstance(message_channel, MessageChannel):  # pyright: ignore[reportUnnecessaryIsInstance]
+        channel = topic_id or message_channel
+        if not isinstance(channel, MessageChannel) or (topic_id and message_channel):
             raise TypeError(
-                "publish_message: message_channel must be a MessageChannel such as "
-                f"DefaultTopicId(), got {quoted(message_channel)}"
+                "publish_message: either topic_id or message_channel must be a MessageChannel "
+                f"such as DefaultTopicId(), got {quoted(topic_id)} and {quoted(message_channel)}"
             )
-        delivery = self._delivery(message, message_channel, sender, cancellation_token, message_id)
+        delivery = self._delivery(message, channel, sender, cancellation_token, message_id)
         if self._observer.is_wanted:
             self._observer.published(delivery, self._publish)
         else:
@@ -168,7 +178,7 @@ class LocalAgentEngine:
 
     def _tell(self, delivery: Delivery) -> None:
         context, options, find = delivery.context, delivery.options, self._actors.find
-        agents = self._recipients(context.message_channel)
+        agents = self._recipients(context.topic_id)
         system = self._actors.system
         for agent_id in agents:
             if agent_id != context.sender:
@@ -258,11 +268,11 @@ class LocalAgentEngine:
 
     # ------------------------------------------------------------ agents
 
+    @also_spelled(agent_builder="agent_factory")
     async def register_agent_builder(
         self,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
-        agent_builder: Callable[[], A | Awaitable[A]]
-        | Callable[[LocalAgentEngine, AgentId], A | Awaitable[A]],
+        agent_factory: Callable[[], Built[A]] | Callable[[LocalAgentEngine, AgentId], Built[A]],
         *,
         expected_class: type[A] | None = None,
     ) -> AgentType:
@@ -270,7 +280,7 @@ class LocalAgentEngine:
 
         Args:
             type: Name of the type.
-            agent_builder: A function without arguments, `def` or `async def`, that returns an
+            agent_factory: A function without arguments, `def` or `async def`, that returns an
                 agent. A function with the engine and the id as arguments is deprecated; use
                 `AgentInstantiationContext`.
             expected_class: The class that the agents must have.
@@ -280,10 +290,10 @@ class LocalAgentEngine:
 
         Raises:
             ValueError: If the type is already registered.
-            TypeError: If *agent_builder* has other arguments.
+            TypeError: If *agent_factory* has other arguments.
         """
         made = AgentType(type) if isinstance(type, str) else type
-        self._agents.register(made.type, agent_builder, expected_class)
+        self._agents.register(made.type, agent_factory, expected_class)
         self._subscribe(self._subscriptions)  # those that are for it count from now on
         return made
 
@@ -300,6 +310,21 @@ class LocalAgentEngine:
         if not lazy:
             await self._actors.agent(agent_id)
         return agent_id
+
+    @overload
+    async def try_get_underlying_agent_instance(self, id: AgentId) -> Agent: ...
+    @overload
+    async def try_get_underlying_agent_instance(self, id: AgentId, type: type[A]) -> A: ...
+    async def try_get_underlying_agent_instance(self, id: AgentId, type: Any = Agent) -> Any:  # noqa: A002 - as in AutoGen
+        """Return the object of an agent, which is created if it does not exist.
+
+        Raises:
+            LookupError: If the type of the agent is not registered.
+            TypeError: If the agent is not of the class *type*.
+        """
+        agent = await self._actors.agent(id)
+        check_type("try_get_underlying_agent_instance", str(id), agent, type, f"a {type.__name__}")
+        return agent
 
     async def agent_metadata(self, agent: AgentId) -> AgentMetadata:
         """Return the metadata of an agent."""
@@ -330,6 +355,12 @@ class LocalAgentEngine:
         for agent_id, each in states.items():
             await self.agent_load_state(agent_id, each)
 
+    # The names that AutoGen has for these methods.
+    add_subscription = subscribe
+    remove_subscription = unsubscribe
+    add_message_serializer = register_msg_serializer
+    register_factory = register_agent_builder
+
     # ------------------------------------------------------------ start and stop
 
     def start(self) -> None:
@@ -347,8 +378,10 @@ class LocalAgentEngine:
     async def process_next(self) -> None:
         """Start to handle the next message, in an engine that was not started.
 
-        The call waits for a message. Make the next call only after it has returned. The reply to a
-        message is also a message. If an exception was kept, it is raised instead: see
+        The call waits for a message, and returns when its handlers have run up to their first wait.
+        It returns sooner if another message arrives while an `async def` builder runs, because the
+        builder may wait for that message. Make the next call only after it has returned. The reply
+        to a message is also a message. If an exception was kept, it is raised instead: see
         `ignore_unhandled_exceptions`.
 
         Raises:
@@ -364,7 +397,11 @@ class LocalAgentEngine:
         self._observer.raise_errors()
         await self._turns.come()
         self._turns.take()
-        await sleep(0)  # the handler begins
+        rest, building = len(self._turns), self._agents.unfinished
+        while not self._runs and (self._turns.woken or self._actors.waiting):
+            if building and len(self._turns) > rest:
+                break
+            await sleep(0.001 if building else 0)
 
     async def stop(self) -> None:
         """Wait for the running handlers, and stop. Waiting messages are rejected.

@@ -6,17 +6,13 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, TypedDict
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.compat.autogen._contexts import MessageHandlerContext
+from effactor.compat.autogen._contexts import HANDLING, AgentInstantiationContext, also_spelled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
-
-    from effactor.compat.autogen._agents import RoutedAgent
-
-A = TypeVar("A", bound="type[RoutedAgent]")
 
 _TYPE: Final = re.compile(r"[\w\-.]+")
 _TOPIC: Final = re.compile(r"[\w\-.:=]+")
@@ -63,13 +59,13 @@ class AgentId(_TypeAndKey):
         return super().__new__(cls, name, key)
 
     @classmethod
-    def from_str(cls, text: str) -> Self:
+    def from_str(cls, agent_id: str) -> Self:
         """Read what `str` writes: `type/key`.
 
         Raises:
             ValueError: If there is no slash, or no type before it.
         """
-        return cls(*_parts("AgentId", text))
+        return cls(*_parts("AgentId", agent_id))
 
     @override
     def __str__(self) -> str:
@@ -84,9 +80,10 @@ class AgentMetadata(TypedDict):
     description: str
 
 
+@also_spelled(topic="type")
 @dataclass(frozen=True, slots=True)
 class MessageChannel:
-    """A channel for published messages: a topic and a source.
+    """A channel for published messages: a topic, which AutoGen calls its type, and a source.
 
     Subscriptions match the topic. The source becomes the key of the receiving agents, so each
     source has its own agents.
@@ -95,37 +92,43 @@ class MessageChannel:
         ValueError: If the topic has other characters than letters, digits and `_-.:=`, or none.
     """
 
-    topic: str
+    type: str
     source: str
 
     def __post_init__(self) -> None:
         """Check both."""
-        _check("MessageChannel: topic", self.topic, _TOPIC)
+        _check("MessageChannel: topic", self.type, _TOPIC)
         _check("MessageChannel: source", self.source, None)
 
+    @property
+    def topic(self) -> str:
+        """Another name of `type`."""
+        return self.type
+
     @classmethod
-    def from_str(cls, text: str) -> Self:
+    def from_str(cls, topic_id: str) -> Self:
         """Read what `str` writes: `topic/source`.
 
         Raises:
             ValueError: If there is no slash, or no topic before it.
         """
-        return cls(*_parts("MessageChannel", text))
+        return cls(*_parts("MessageChannel", topic_id))
 
     @override
     def __str__(self) -> str:
-        return f"{self.topic}/{self.source}"
+        return f"{self.type}/{self.source}"
 
 
 TopicId = MessageChannel
 """The name that AutoGen has for a `MessageChannel`."""
 
 
-def DefaultTopicId(topic: str = "default", source: str | None = None) -> MessageChannel:  # noqa: N802 - code for AutoGen calls it so
+@also_spelled(topic="type")
+def DefaultTopicId(type: str = "default", source: str | None = None) -> MessageChannel:  # noqa: A002, N802 - code for AutoGen calls it so
     """Return the channel of a topic with the publisher's key as the source.
 
     Args:
-        topic: The topic.
+        type: The topic.
         source: The source; None for the key of the agent whose handler is running, or `"default"`
             outside of handlers.
 
@@ -133,9 +136,9 @@ def DefaultTopicId(topic: str = "default", source: str | None = None) -> Message
         The channel.
     """
     if source is None:
-        agent = MessageHandlerContext.current()
+        agent = HANDLING.get()
         source = "default" if agent is None else agent.key
-    return MessageChannel(topic, source)
+    return MessageChannel(type, source)
 
 
 def _check(what: str, given: Any, allowed: re.Pattern[str] | None) -> None:
@@ -167,49 +170,73 @@ class Subscription(Protocol):
         """The id, for `unsubscribe`."""
         ...
 
-    def is_match(self, message_channel: MessageChannel) -> bool:
+    def is_match(self, topic_id: MessageChannel, /) -> bool:
         """Return whether the subscription matches a channel."""
         ...
 
-    def map_to_agent(self, message_channel: MessageChannel) -> AgentId:
+    def map_to_agent(self, topic_id: MessageChannel, /) -> AgentId:
         """Return the agent that receives the messages of a matching channel."""
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@also_spelled(topic="topic_type")
+@dataclass(unsafe_hash=True)
 class TopicSubscription:
-    """Subscribes agents of a type to a topic. The source of a message is the agent's key."""
+    """Subscribes agents of a type to a topic. The source of a message is the agent's key.
 
-    topic: str
+    Args:
+        topic_type: The topic.
+        agent_type: The type of the agents.
+        id: The id, for `unsubscribe`; None for one that is the same for equal subscriptions.
+    """
+
+    topic_type: str
     agent_type: str
+    id: str
 
-    @property
-    def id(self) -> str:
-        """The same for equal subscriptions."""
-        return f"{self.topic}->{self.agent_type}"
+    def __init__(self, topic_type: str, agent_type: str | AgentType, id: str | None = None) -> None:  # noqa: A002
+        self.topic_type, self.agent_type = topic_type, str(agent_type)
+        self.id = id or f"{topic_type}->{agent_type}"
 
-    def is_match(self, message_channel: MessageChannel) -> bool:
+    def is_match(self, topic_id: MessageChannel) -> bool:
         """Compare the topic."""
-        return message_channel.topic == self.topic
+        return topic_id.type == self.topic_type
 
-    def map_to_agent(self, message_channel: MessageChannel) -> AgentId:
+    def map_to_agent(self, topic_id: MessageChannel) -> AgentId:
         """Take the source as the key."""
-        return AgentId(self.agent_type, message_channel.source)
+        return AgentId(self.agent_type, topic_id.source)
 
 
+@also_spelled(topic="topic_type_prefix")
 class TopicPrefixSubscription(TopicSubscription):
     """Subscribes agents of a type to all topics with a prefix."""
 
-    __slots__ = ()
+    def __init__(
+        self, topic_type_prefix: str, agent_type: str | AgentType, id: str | None = None
+    ) -> None:  # noqa: A002
+        super().__init__(f"{topic_type_prefix}*", agent_type, id)
+        self.topic_type_prefix: str = topic_type_prefix
 
-    @property
     @override
-    def id(self) -> str:
-        return f"{self.topic}*->{self.agent_type}"
+    def is_match(self, topic_id: MessageChannel) -> bool:
+        return topic_id.type.startswith(self.topic_type_prefix)
 
-    @override
-    def is_match(self, message_channel: MessageChannel) -> bool:
-        return message_channel.topic.startswith(self.topic)
+
+class DefaultSubscription(TopicSubscription):
+    """Subscribes agents of a type to the topic of `DefaultTopicId()`, or to another one.
+
+    Raises:
+        ValueError: If *agent_type* is left out, except in the `subscriptions` of a `ClosureAgent`.
+    """
+
+    def __init__(
+        self, topic_type: str = "default", agent_type: str | AgentType | None = None
+    ) -> None:
+        try:
+            agent_type = agent_type or AgentInstantiationContext.current_agent_id().type
+        except RuntimeError:
+            raise ValueError("DefaultSubscription: name the agents, with agent_type=") from None
+        super().__init__(topic_type, agent_type)
 
 
 def recipients(
@@ -234,25 +261,3 @@ def recipients(
         except Exception as error:
             failed[each.id] = error
     return tuple(found), failed
-
-
-def topic_subscription(topic: str) -> Callable[[A], A]:
-    """Subscribe the agents of a class to a topic when the class is registered.
-
-    Args:
-        topic: The topic.
-
-    Returns:
-        A decorator of classes.
-    """
-
-    def subscribed(cls: A) -> A:
-        cls.topics = (*cls.topics, topic)
-        return cls
-
-    return subscribed
-
-
-def default_subscription(cls: A) -> A:
-    """Subscribe the agents of a class to the topic `default` of `DefaultTopicId()`."""
-    return topic_subscription("default")(cls)

@@ -101,6 +101,11 @@ class MessageSerializer(Protocol[M_contra]):
         ...
 
 
+def try_get_known_serializers_for_type(cls: type[Any]) -> list[MessageSerializer[Any]]:  # noqa: ARG001 - as in AutoGen
+    """Return no serializers: messages stay in the process, and the log needs none for *cls*."""
+    return []
+
+
 def payload_of(message: Any, serializers: dict[str, MessageSerializer[Any]]) -> str:
     """Write a message for the log.
 
@@ -182,7 +187,7 @@ class Observer:
 
     def published(self, delivery: Delivery, publish: Callable[[Delivery], None]) -> None:
         """Publish a message by *publish*, now or later."""
-        channel, message = delivery.context.message_channel, delivery.message
+        channel, message = delivery.context.topic_id, delivery.message
         sender = delivery.context.sender
         self._log(message, sender, channel, MessageKind.PUBLISH, DeliveryStage.SEND)
         with self._span("create", channel, message):
@@ -191,7 +196,7 @@ class Observer:
 
     def told(self, tell: Callable[[Delivery], None], delivery: Delivery) -> None:
         """Bring what was published to its recipients by *tell*."""
-        channel = delivery.context.message_channel
+        channel = delivery.context.topic_id
         with self._span("publish", channel, delivery.message, delivery.trace):
             self._mark(delivery)
             tell(delivery)
@@ -247,7 +252,7 @@ class Observer:
         if isinstance(destination, AgentId):
             to = f"{destination.type}.({destination.key})-A"
         elif destination is not None:
-            to = f"{destination.topic}.({destination.source})-T"
+            to = f"{destination.type}.({destination.source})-T"
         attributes = {
             "messaging.operation": _OPERATIONS.get(operation, operation),
             "messaging.destination": to,

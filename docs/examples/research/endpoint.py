@@ -1,0 +1,25 @@
+"""A real language model behind an OpenAI-compatible endpoint, by way of pydantic-ai."""
+
+import os
+
+from pydantic_ai import Agent
+from pydantic_ai.models.openai import OpenAIChatModel
+from pydantic_ai.profiles.openai import OpenAIModelProfile
+from pydantic_ai.providers.openai import OpenAIProvider
+from typing_extensions import override
+
+from effactor.agents import PydanticAgent
+
+
+class Model(PydanticAgent[str, str]):
+    def __init__(self, url: str, name: str, instructions: str) -> None:
+        provider = OpenAIProvider(base_url=url, api_key=os.environ.get("OPENAI_API_KEY", "none"))
+        # Otherwise, a reply that ends with a closed connection counts as complete.
+        strict = OpenAIModelProfile(openai_chat_streaming_requires_finish_reason=True)
+        model = OpenAIChatModel(name, provider=provider, profile=strict)
+        super().__init__(Agent(model, instructions=instructions))
+
+    @override
+    async def execute(self, input: str) -> str:
+        async with self.agent:  # closes its connections at the end
+            return await super().execute(input)
