@@ -110,7 +110,19 @@ NOT_SHOWN = {
     "MessageSerializer": "a type",
     "Subscription": "a type; TopicPrefixSubscription is shown",
     "TopicSubscription": "like TopicPrefixSubscription, which is shown",
-    "TopicId": "another name of MessageChannel",
+    **dict.fromkeys(
+        ("AgentRuntime", "BaseAgent", "MessageChannel", "TypeSubscription", "topic_subscription"),
+        "the engine has two names for most things, and one is shown",
+    ),
+    "TopicPrefixSubscription": "another name of TypePrefixSubscription",
+    **dict.fromkeys(
+        (
+            "AgentInstantiationContext",
+            "MessageHandlerContext",
+            "try_get_known_serializers_for_type",
+        ),
+        "as in AutoGen",
+    ),
     "QueueMessage": "what an AsyncMessageQueue holds, which is shown",
     "Batch": "for those who write a broker",
     "Broker": "for those who write one; MemoryBroker is shown",
