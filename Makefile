@@ -22,12 +22,13 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
 help:
 	@echo "make demo    run the examples in docs/examples"
+	@echo "make demo-tickets  send 2,000 requests to the ticket service, and kill it in the middle"
 	@echo "make demo-redis  run the shop as processes over Redis, and kill one of them"
 	@echo "make demo-kafka  run the bank as two workers over Kafka, and kill one of them"
 	@echo "make demo-temporal  run the checkout on two workers of Temporal, and kill one of them"
@@ -141,6 +142,9 @@ demo: $(USER_READY)
 	@sh docs/examples/checkout/demo.sh
 	@sh docs/examples/research/demo.sh
 	@sh docs/examples/transfers/demo.sh
+
+demo-tickets: $(call groups,test)
+	@python docs/examples/tickets/demo_kill.py
 
 demo-redis: $(USER_READY) redis-server
 	@python docs/examples/checkout/demo_redis.py payment

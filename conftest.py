@@ -142,6 +142,8 @@ class Page(Document):
             if name[1].startswith("test_"):
                 return  # pytest runs it, in a console block
             self.files.append(name[1])
+        # An example may have a module of the same name.
+        hidden = {file: sys.modules.pop(file) for file in self.files if file in sys.modules}
         try:
             with pytest.MonkeyPatch.context() as patch, redirect_stdout(output):
                 patch.setitem(sys.modules, "__main__", self.module)
@@ -152,6 +154,7 @@ class Page(Document):
         finally:
             for file in self.files:
                 sys.modules.pop(file, None)  # a later block may change it
+            sys.modules.update(hidden)
             self.printed = output.getvalue()
             sys.stdout.write(self.printed)  # for pytest's report of a failure
 

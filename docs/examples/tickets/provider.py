@@ -1,0 +1,48 @@
+"""A fake payment provider: `uvicorn provider:app --port 9000`.
+
+It declines the card "blocked". It charges the card "slow" at once, but confirms that only eleven
+minutes later.
+"""
+
+import asyncio
+import time
+from collections import Counter
+from typing import Annotated
+
+from fastapi import Body, FastAPI, Header, HTTPException
+
+app = FastAPI()
+paid: Counter[str] = Counter()  # cents for each order, without the refunded ones
+seen: dict[str, float] = {}  # when each idempotency key came first
+
+Key = Annotated[str, Header(alias="Idempotency-Key")]
+Text = Annotated[str, Body(embed=True)]
+
+
+def reset() -> None:
+    paid.clear()
+    seen.clear()
+
+
+@app.post("/charges")
+async def charge(key: Key, order: Text, card: Text, cents: Annotated[int, Body()]) -> None:
+    if card == "blocked":
+        raise HTTPException(402)
+    if key not in seen:
+        seen[key] = time.time()
+        paid[order] += cents
+    await asyncio.sleep(0.05)
+    if card == "slow" and time.time() < seen[key] + 11 * 60:
+        raise HTTPException(503)
+
+
+@app.post("/refunds")
+async def refund(key: Key, order: Text) -> None:
+    if key not in seen:
+        seen[key] = time.time()
+        del paid[order]
+
+
+@app.get("/paid")
+async def get_paid() -> dict[str, int]:
+    return paid

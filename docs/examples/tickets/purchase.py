@@ -1,0 +1,40 @@
+"""The saga: hold the seat, charge the card, and then sell the seat or refund the money."""
+
+from dataclasses import dataclass
+
+from effactor import AskFailed, Do, free_ask, free_call, program, virtual
+from effactor.schedules import exponential
+from payments import Declined, NoAnswer, Payments
+from seats import Hold, Release, Seat, Sell, Taken
+
+PRICE = 4500  # cents
+
+# A step without an answer may have had its effect. To give up could lose the customer's money.
+UNTIL_ANSWERED = exponential(1, factor=4, cap=300, jitter=0.2).while_(
+    lambda error: isinstance(error, AskFailed | NoAnswer)
+)
+
+
+@dataclass(frozen=True)
+class Order:
+    id: str
+    seat: str
+    card: str
+
+
+@program
+def buy(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer | Taken | Declined]:
+    seat = virtual(Seat, order.seat)
+    charge = free_call(payments.charge, order.id, order.card, PRICE).refine(Declined, NoAnswer)
+    refund = free_call(payments.refund, order.id).refine(NoAnswer)
+
+    yield from free_ask(seat, Hold(order.id)).retry(UNTIL_ANSWERED)
+    try:
+        yield from charge.retry(UNTIL_ANSWERED)
+        yield from free_ask(seat, Sell(order.id)).retry(UNTIL_ANSWERED)
+    except Declined:
+        yield from free_ask(seat, Release(order.id))
+        raise
+    except Taken:  # the hold has ended during the payment
+        yield from refund.retry(UNTIL_ANSWERED)
+        raise
