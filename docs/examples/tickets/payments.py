@@ -1,6 +1,7 @@
 """The client of the payment provider."""
 
 from contextvars import ContextVar
+from http import HTTPStatus
 
 import httpx
 
@@ -30,7 +31,7 @@ class Payments:
         headers = {"Idempotency-Key": key, "X-Request-ID": request_id.get()}
         try:
             response = await self.client.post(path, json=body, headers=headers)
-            if response.status_code == httpx.codes.PAYMENT_REQUIRED:
+            if response.status_code == HTTPStatus.PAYMENT_REQUIRED:
                 raise Declined("the card was declined")
             response.raise_for_status()
         except httpx.HTTPError as error:

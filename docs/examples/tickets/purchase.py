@@ -9,10 +9,13 @@ from seats import Hold, Release, Seat, Sell, Taken
 
 PRICE = 4500  # cents
 
+
+def is_unanswered(error: Exception) -> bool:
+    return isinstance(error, AskFailed | NoAnswer)
+
+
 # A step without an answer may have had its effect. To give up could lose the customer's money.
-UNTIL_ANSWERED = exponential(1, factor=4, cap=300, jitter=0.2).while_(
-    lambda error: isinstance(error, AskFailed | NoAnswer)
-)
+UNTIL_ANSWERED = exponential(1, factor=4, cap=300, jitter=0.2).while_(is_unanswered)
 
 
 @dataclass(frozen=True)
