@@ -55,7 +55,7 @@ QUESTIONS = {
     "how to mock an HTTP call": "testing/io",
     "find a deadlock": "start/find-race-conditions",
     "keep the state after a restart": "production/persist-state",
-    "use it with FastAPI": "production/fastapi",
+    "use it with FastAPI": "production/running-in-production",
     "compare with Ray": "help/comparison",
     "limit the rate of messages": "actors/middleware",
     "send a message every minute": "actors/start-and-stop",
