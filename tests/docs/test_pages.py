@@ -161,6 +161,12 @@ def test_the_page_of_a_failure_can_be_read(
     assert complaints == []
 
 
+def test_the_built_sidebar_has_at_most_50_entries(page: Page, site: str) -> None:
+    page.goto(f"{site}/reference/index.html")
+    assert 0 < page.locator(".sidebar-tree a").count() <= 50
+    assert page.locator(".sidebar-tree .caption").all_text_contents()[:2] == ["Start", "Testing"]
+
+
 def test_the_search_shows_its_results(page: Page, site: str, complaints: list[str]) -> None:
     page.goto(f"{site}/index.html")
     page.get_by_placeholder("Search").fill("timeout")

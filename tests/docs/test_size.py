@@ -1,0 +1,28 @@
+"""The site stays small enough to be read. test_pages.py checks the built sidebar, too."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+PAGES = sorted((ROOT / "docs").rglob("*.md"))
+INDEX = (ROOT / "docs/index.md").read_text("utf-8")
+
+
+def test_the_sidebar_has_at_most_50_entries() -> None:
+    # A table of contents on another page would add entries that are collapsed.
+    with_tables = [page for page in PAGES if "toctree" in page.read_text("utf-8")]
+    assert with_tables == [ROOT / "docs/index.md"]
+    tables = re.findall(r"(?ms)^```\{toctree\}\n.*?\n\n(.*?)^```$", INDEX)
+    assert 0 < len("".join(tables).splitlines()) <= 50
+
+
+def test_testing_comes_right_after_start() -> None:
+    assert re.findall(r":caption: (.*)", INDEX)[:2] == ["Start", "Testing"]
+
+
+def test_the_pages_have_at_most_70_000_words() -> None:
+    """Count as `wc -w` does, with code. The site includes the pages at the top, too."""
+    pages = [*PAGES, *ROOT.glob("*.md")]
+    assert sum(len(page.read_text("utf-8").split()) for page in pages) <= 70_000
