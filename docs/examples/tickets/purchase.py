@@ -1,6 +1,9 @@
 """The saga: hold the seat, charge the card, and then sell the seat or refund the money."""
 
 from dataclasses import dataclass
+from typing import Annotated
+
+from pydantic import Field
 
 from effactor import AskFailed, Do, free_ask, free_call, program, virtual
 from effactor.schedules import exponential
@@ -8,6 +11,7 @@ from payments import Declined, NoAnswer, Payments
 from seats import Hold, Release, Seat, Sell, Taken
 
 PRICE = 4500  # cents
+Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,64}$")]  # FastAPI checks it
 
 
 def is_unanswered(error: Exception) -> bool:
@@ -20,8 +24,8 @@ UNTIL_ANSWERED = exponential(1, factor=4, cap=300, jitter=0.2).while_(is_unanswe
 
 @dataclass(frozen=True)
 class Order:
-    id: str
-    seat: str
+    id: Name
+    seat: Name
     card: str
 
 

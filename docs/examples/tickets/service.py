@@ -18,7 +18,7 @@ from effactor import ActorSystem, AskFailed, virtual
 from effactor.errors import RunSuspended, StoreFailed
 from effactor.interpreters import Durable, trace_messages
 from payments import Declined, Payments, request_id
-from purchase import Order, buy
+from purchase import Name, Order, buy
 from seats import Claim, Hold, Look, Seat, Taken
 
 STATUS = {Declined: 402, Taken: 409, AskFailed: 503, RunSuspended: 503, StoreFailed: 503}
@@ -33,7 +33,7 @@ class Backend:
 
 
 async def get_backend(
-    request: Request, x_request_id: Annotated[str | None, Header()] = None
+    request: Request, x_request_id: Annotated[str | None, Header(pattern="^[!-~]+$")] = None
 ) -> Backend:
     request_id.set(x_request_id or uuid4().hex)
     backend: Backend = request.app.state.backend
@@ -45,12 +45,12 @@ router = APIRouter()
 
 
 @router.get("/seats/{seat}")
-async def get_seat(seat: str, backend: BackendDep) -> Claim | None:
+async def get_seat(seat: Name, backend: BackendDep) -> Claim | None:
     return await backend.system.ask(virtual(Seat, seat), Look())
 
 
 @router.put("/seats/{seat}/holds/{order}")
-async def put_hold(seat: str, order: str, backend: BackendDep) -> Claim:
+async def put_hold(seat: Name, order: Name, backend: BackendDep) -> Claim:
     return await backend.system.ask(virtual(Seat, seat), Hold(order))
 
 

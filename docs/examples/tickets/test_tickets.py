@@ -138,6 +138,20 @@ def test_a_hold_lasts_ten_minutes_also_across_a_restart(downtime: float, status:
     assert run.ok, run.error
 
 
+def test_an_id_belongs_to_one_order() -> None:
+    async def scenario() -> None:
+        provider.reset()
+        async with serving(provider.app, 9000), serving(create_app(), 8000) as client:
+            assert await order(client, "ada", "visa") == 200
+            assert await order(client, "ada", "visa") == 200
+            assert await order(client, "ada", "another card") == 422
+            assert await order(client, "not\na key", "visa") == 422
+        assert provider.paid == {"ada": PRICE}
+
+    run = simulate(scenario)
+    assert run.ok, run.error
+
+
 @pytest.mark.slow
 def test_the_real_service_survives_kill_9_among_2000_requests() -> None:
     command = [sys.executable, str(Path(__file__).with_name("demo_kill.py"))]
