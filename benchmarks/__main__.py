@@ -21,6 +21,7 @@ from benchmarks import (
     engine,
     ephemerals,
     hosts,
+    load,
     memory,
     observing,
     on_kafka,
@@ -40,6 +41,7 @@ from benchmarks.measuring import FULL, QUICK, Effort, Row, table
 TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
     topic.TOPIC: topic.rows
     for topic in (
+        load,
         production,
         asks,
         tells,

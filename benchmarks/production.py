@@ -29,9 +29,9 @@ class Bounded(Direct):
 
     __slots__ = ()
 
-    def __init__(self, handler: Callable[[Any], Awaitable[Any]]) -> None:
+    def __init__(self, handler: Callable[[Any], Awaitable[Any]], room: int) -> None:
         super().__init__(handler)
-        self._mailbox = asyncio.Queue(ROOM)
+        self._mailbox = asyncio.Queue(room)
 
     @override
     async def ask(self, message: Any) -> Any:
@@ -153,7 +153,7 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
     kinds: dict[str, tuple[Any, ClassicActor, float, float]] = {
         "MemoryMailbox(1000)": (
             await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM)),
-            Bounded(get),
+            Bounded(get, ROOM),
             0.3,
             2,
         ),
