@@ -29,6 +29,7 @@ Rejected:
 
 from __future__ import annotations
 
+from asyncio import CancelledError
 from collections import deque
 from contextvars import copy_context
 from functools import partial
@@ -42,15 +43,18 @@ from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
 from effactor.programs._durability import current_key
-from effactor.programs._operation import check_stop_mode
+from effactor.programs._operation import check_options, check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Deadline, Fiber
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
-    ask_in_envelope,
+    Asker,
     ask_in_envelope_nowait,
+    awaiting,
     join,
+    patience,
+    send_ask,
     tell_in_envelope,
 )
 from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
@@ -296,14 +300,33 @@ class Cell(TaskProtocol, FiberOwner):
     # ------------------------------------------------------------ asking and telling
 
     def idle_cell(self) -> Cell | None:
-        """Return the cell that can handle a message in an envelope at once, or None."""
+        """Return the cell that can handle a message at once, or None."""
         return None
 
     async def ask(
         self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for its reply."""
-        return await ask_in_envelope(self, message, timeout, options)
+        system = self.system
+        if options is not None:
+            check_options("ask", options)
+        timeout = system.ask_timeout if timeout is None else patience(system, timeout, "ask")
+        if system.limits:
+            timeout = Asker(system).within(timeout)
+        reply = send_ask(self, message, system.actor_or_run(), None, timeout, options)
+        if reply is None:
+            return system.output
+        asker = system.current_cell() if type(reply) is Wait else None
+        timer = awaiting(self, reply, message, timeout, asker)
+        _since = system.world.clock()  # `dump` reads it, with the actor and the message
+        try:
+            return await (reply if asker is None else wait_for(reply))
+        except CancelledError:
+            system.world.asker_left(self)
+            raise
+        finally:
+            if timer is not None:
+                timer.cancel()
 
     def ask_nowait(
         self, message: Any, timeout: float | None, options: SendOptions | None = None

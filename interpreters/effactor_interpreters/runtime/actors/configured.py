@@ -25,12 +25,8 @@ from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
 from effactor_interpreters.runtime.asking.ask import (
     Asker,
-    ask_in_envelope,
-    awaiting,
-    patience,
     tell_in_envelope,
 )
-from effactor_interpreters.runtime.asking.inline import begin, enter
 from effactor_interpreters.runtime.dispatch.driver import BATCH
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
@@ -39,10 +35,8 @@ from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Que
 from effactor_interpreters.runtime.messages.replies import (
     ROOM_OF,
     RoomWait,
-    Wait,
     new_reply,
     outcome,
-    wait_for,
 )
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.runtime.middleware.chain import Chain
@@ -210,37 +204,6 @@ class ConfiguredCell(Cell):
         router, queue = self.configuration_made.router, self.queue
         is_stop = queue is not None and not queue.waiting  # which needs no routee
         return self.state == IDLE and (router is None or is_stop or router.free)
-
-    # ------------------------------------------------------------ asking
-
-    @override
-    async def ask(
-        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Any:
-        # Shortcut of `ask_in_envelope`, for an idle actor. Without it an ask takes 1.8 times as
-        # long with a bounded mailbox, and 1.7 times with a pool.
-        system = self.system
-        if options is None and not system.limits and system.native and system.spend():
-            # First: a timeout that is refused must not take a routee.
-            waits = system.ask_timeout if timeout is None else patience(system, timeout, "ask")
-            idle = self.idle_cell()
-            if idle is not None:
-                limit = None if waits is None else system.time() + waits
-                mailbox: Any = self.mailbox
-                if mailbox.configuration.is_bare and mailbox.takes_bare:
-                    reply = enter(idle, message, None, limit)
-                else:
-                    sender = system.actor_or_run()
-                    envelope = MessageEnvelope(self, message, "ask", sender, None, limit)
-                    idle.state = RUNNING
-                    reply = begin(idle, envelope, message, None)
-                if idle is not self:
-                    mailbox.configuration.router.entered(idle, reply)
-                if reply is None:
-                    return system.output
-                awaiting(self, reply, message, waits, system.current_cell())
-                return await (wait_for(reply) if type(reply) is Wait else reply)
-        return await ask_in_envelope(self, message, timeout, options)
 
     # ------------------------------------------------------------ telling
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
@@ -9,13 +10,12 @@ from typing_extensions import override
 from effactor.actors._message import PLAIN
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import (
-    ask_in_envelope,
     ask_in_envelope_nowait,
     awaiting,
     patience,
     tell_in_envelope,
 )
-from effactor_interpreters.runtime.asking.inline import begin, enter, waiting
+from effactor_interpreters.runtime.asking.inline import begin, enter, queue, waiting
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import WORK
@@ -53,7 +53,7 @@ class PlainCell(Cell):
     ) -> Any:
         system = self.system
         if options is not None or system.limits:
-            return await ask_in_envelope(self, message, timeout, options)
+            return await super().ask(message, timeout=timeout, options=options)
         budget = system.budget
         if timeout is None:
             timeout = system.ask_timeout
@@ -123,12 +123,20 @@ class PlainCell(Cell):
                 else:
                     reply = enter(self, message, None)
         else:
-            reply = enter(self, message, None)
+            reply = queue(self, message, None, None)
         if reply is None:
             return system.output
-        awaiting(self, reply, message, timeout, system.current_cell())
+        asker = system.current_cell() if type(reply) is Wait else None
+        timer = awaiting(self, reply, message, timeout, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
-        return await (wait_for(reply) if type(reply) is Wait else reply)
+        try:
+            return await (reply if asker is None else wait_for(reply))
+        except CancelledError:
+            system.world.asker_left(self)
+            raise
+        finally:
+            if timer is not None:
+                timer.cancel()
 
     @override
     def ask_nowait(

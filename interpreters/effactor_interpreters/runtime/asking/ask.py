@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from asyncio import Future
 from typing import TYPE_CHECKING, Any, cast, final
 
 from effactor._arguments import waiting_time
@@ -11,6 +12,7 @@ from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.asking.inline import begin, enter, run_inline
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself, when_stopped
+from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import (
     MessageEnvelope,
@@ -19,17 +21,14 @@ from effactor_interpreters.runtime.messages.envelope import (
 )
 from effactor_interpreters.runtime.messages.replies import (
     END_OF,
-    Wait,
     new_reply,
     outcome,
-    wait_for,
     when_settled,
 )
 from effactor_interpreters.runtime.scheduling.current_task import TaskProtocol
-from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED
+from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED
 
 if TYPE_CHECKING:
-    from asyncio import Future
     from collections.abc import Callable
 
     from effactor.actors._envelope import SendOptions
@@ -38,6 +37,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Reply
     from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+    from effactor_interpreters.runtime.world import Timer
 
 
 def patience(system: Any, timeout: float | None, where: str) -> float | None:
@@ -143,59 +143,59 @@ async def join(cell: Cell) -> None:
         await outcome(reply)
 
 
-def enter_in_envelope(
-    cell: Cell, message: object, asker: Asker, timeout: float | None, options: SendOptions | None
+def send_ask(
+    cell: Cell,
+    message: object,
+    sender: Any,
+    fiber: Fiber | None,
+    timeout: float | None,
+    options: SendOptions | None,
 ) -> Any:
-    """Do the same as `enter`, with an envelope if there is more to carry than a time limit.
+    """Do the same as `enter` for any cell, with an envelope if some code will read it.
 
     The sender waits *timeout* seconds; None is for ever.
     """
-    system, fiber, sender = cell.system, asker.fiber, asker.sender
+    system = cell.system
     limit = None if timeout is None else system.time() + timeout
+    mailbox: Any = cell.mailbox
+    queue = mailbox if type(mailbox) is MessageQueue else None
+    is_bare = options is None and (cell.is_plain if queue is None else queue.takes_bare())
     if fiber is not None:
         # Its deadline, too, which need not be that of the ask itself.
         outer = fiber.time_limit
         if outer is not None and (limit is None or outer < limit):
             limit = outer
-    if options is None and cell.is_plain:
+    if is_bare and (fiber is not None or system.limits):
         passed_on = current_envelope(sender)
-        if passed_on is None or not passed_on.passes_on:
-            return enter(cell, message, fiber, limit)
-    envelope = MessageEnvelope(cell, message, "ask", sender, options, limit)
-    token = envelope.cancellation
-    if token is not None and token.cancelled:
+        is_bare = passed_on is None or not passed_on.passes_on
+    if is_bare and queue is None:
+        return enter(cell, message, fiber, limit)
+    envelope = None if is_bare else MessageEnvelope(cell, message, "ask", sender, options, limit)
+    token = None if envelope is None or envelope.is_simple else envelope.cancellation
+    if envelope is not None and token is not None and token.cancelled:
         reply = new_reply(cell, message, fiber)
         reply.set_exception(envelope.cancelled_error())
-    elif system.native and system.spend() and (idle := cell.idle_cell()) is not None:
-        idle.state = RUNNING
-        reply = begin(idle, envelope, message, fiber)
-        if idle is not cell and cell.leads is not None:
-            cell.leads.entered(idle, reply)
+    elif cell.state == IDLE and system.native and system.spend() and (idle := cell.idle_cell()):
+        if envelope is None:
+            reply = enter(idle, message, fiber, limit)
+        else:
+            idle.state = RUNNING
+            reply = begin(idle, envelope, message, fiber)
+        if idle is not cell:
+            mailbox.configuration.router.entered(idle, reply)
     else:
         reply = new_reply(cell, message, fiber)
-        system.world.deliver(cell, item_of(envelope, reply))
-        run_inline(cell)
-        limit_wait(envelope, reply)
-    if reply is not None and token is not None:
+        is_simple = limit is None if envelope is None else envelope.is_simple
+        if is_simple and queue is not None and queue.put_at_once(envelope or message, reply):
+            run_inline(cell)
+        else:
+            envelope = envelope or MessageEnvelope(cell, message, "ask", sender, None, limit)
+            system.world.deliver(cell, item_of(envelope, reply))
+            run_inline(cell)
+            limit_wait(envelope, reply)
+    if reply is not None and envelope is not None and token is not None:
         _under_token(envelope, reply)
     return reply
-
-
-async def ask_in_envelope(
-    cell: Cell, message: object, timeout: float | None, options: SendOptions | None
-) -> Any:
-    """Do the same as `Cell.ask` with a message that travels in an envelope."""
-    system = cell.system
-    if options is not None:
-        check_options("ask", options)
-    asker = Asker(system)
-    timeout = asker.within(patience(system, timeout, "ask"))
-    reply = enter_in_envelope(cell, message, asker, timeout, options)
-    if reply is None:
-        return system.output
-    awaiting(cell, reply, message, timeout, asker.cell)
-    _since = system.world.clock()  # `dump` reads it, with the actor and the message
-    return await (wait_for(reply) if type(reply) is Wait else reply)
 
 
 def ask_in_envelope_nowait(
@@ -251,29 +251,36 @@ def _under_token(envelope: MessageEnvelope, reply: Reply) -> None:
 
 def awaiting(
     cell: Cell, reply: Any, message: Any, timeout: float | None, asker: Cell | None
-) -> None:
+) -> Timer | None:
     """Set the timer of an ask that waits, or see whether it can ever end.
 
     *asker* is the actor that asks, if it waits for nothing but this.
+
+    Returns:
+        The timer, if the caller must cancel it: a task does so when it wakes up, which saves a
+        callback of the event loop.
 
     Raises:
         Deadlock: If this actor waits, perhaps through others, for the sender.
     """
     if timeout is not None:
         if reply.done():
-            return
+            return None
         what = f"timeout of {type(message).__name__} to {cell.ref.path}"
         expired = expire(reply, cell, message, timeout)
         timer = cell.system.world.call_later(timeout, expired, what)
+        if type(reply) is Future:
+            return timer
         when_settled(reply, timer.cancel)
     elif asker is not None and not asker.guarded and not reply.done():
         deadlock = deadlocks.find_cycle(asker, cell, message)
         if deadlock is not None:
             if deadlocks.hangs_on_items(asker, cell):
                 deadlocks.fail_soon(asker, cell, reply, message)
-                return
+                return None
             reply.cancel()
             raise deadlock
     elif asker is None and cell.system.outsiders is not None and not reply.done():
         # A task or a run that takes the items of a stream.
         deadlocks.outsider_waits(cell, reply, message)
+    return None

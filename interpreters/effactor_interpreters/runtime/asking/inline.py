@@ -9,7 +9,7 @@ from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.dispatch.suspension import suspend
 from effactor_interpreters.runtime.mailbox.open_mailbox import keep
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK
 from effactor_interpreters.runtime.messages.replies import new_reply
 from effactor_interpreters.runtime.messages.system_messages import Continue
@@ -47,7 +47,7 @@ def enter(cell: Cell, message: object, fiber: Fiber | None, limit: float | None 
                 return (
                     enter(cell, message, fiber, limit)
                     if kind in cell.behavior.every
-                    else _queue(cell, message, fiber, limit)
+                    else queue(cell, message, fiber, limit)
                 )
             if handler is not None and system.native:
                 cell.state = RUNNING
@@ -69,18 +69,19 @@ def enter(cell: Cell, message: object, fiber: Fiber | None, limit: float | None 
             else:
                 cell.after_turn()
             return None
-    return _queue(cell, message, fiber, limit)
+    return queue(cell, message, fiber, limit)
 
 
-def _queue(cell: Cell, message: object, fiber: Fiber | None, limit: float | None) -> Any:
+def queue(cell: Cell, message: object, fiber: Fiber | None, limit: float | None) -> Any:
     """Put an ask into the mailbox, and return the reply to wait for."""
     system = cell.system
     reply = new_reply(cell, message, fiber)
-    item = message
-    if limit is not None:  # its handler must know
+    if limit is None:
+        item: Any = Question((message, reply))
+    else:  # its handler must know
         asker = system.actor_or_run() if fiber is None else fiber.owner
-        item = MessageEnvelope(cell, message, "ask", asker, None, limit)
-    system.world.deliver(cell, item_of(item, reply))
+        item = item_of(MessageEnvelope(cell, message, "ask", asker, None, limit), reply)
+    system.world.deliver(cell, item)
     run_inline(cell)
     return reply
 

@@ -29,9 +29,8 @@ from __future__ import annotations
 
 from asyncio import isfuture
 from collections import deque
-from contextlib import nullcontext
 from functools import partial
-from threading import Lock, get_ident
+from threading import Lock, RLock, get_ident
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
@@ -49,6 +48,7 @@ from effactor_interpreters.runtime.messages.envelope import (
     MessageEnvelope,
     Question,
     envelope_of,
+    item_of,
     opened,
 )
 from effactor_interpreters.runtime.messages.replies import settle, when_settled
@@ -59,16 +59,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from contextlib import AbstractContextManager
 
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import MessageKind, SendOptions
     from effactor.actors._mailboxes import Queued
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration, ConfiguredCell
 
 _REST: Final = 0.1
 """Seconds until an inbox that raised is asked again."""
-
-
-_NO_LOCK: Final = nullcontext()
 
 
 @final
@@ -84,7 +81,6 @@ class MessageQueue:
         "_late",
         "_lock",
         "_many",
-        "_many_threads",
         "_resting",
         "_waking",
         "blocked",
@@ -109,15 +105,13 @@ class MessageQueue:
         self.configuration: Configuration = configuration
         self.inbox: Inbox | None = inbox  # where messages wait, if not in `items`
         # A handler in a thread may try to tell its own actor something.
-        self._many_threads: bool = threaded or configuration.dispatcher is not None
-        # Whether its inbox only keeps messages in order: then they may wait there bare.
-        self.is_fifo: bool = (
-            type(inbox) is FifoInbox
-            and not self._many_threads
-            and configuration.time_to_live is None
+        is_simple = (
+            not (threaded or configuration.dispatcher) and configuration.time_to_live is None
         )
-        # Whether a sender may put what it tells where it waits, without `put`.
-        self.is_direct: bool = self.is_fifo or (inbox is None and not self._many_threads)
+        # Whether its inbox only keeps messages in order: then they may wait there bare.
+        self.is_fifo: bool = is_simple and type(inbox) is FifoInbox
+        # Whether a sender may put what it sends where it waits, without `put`.
+        self.is_direct: bool = self.is_fifo or (is_simple and inbox is None)
         self.items: deque[Any] = deque()  # what comes before the inbox
         # Envelopes whose senders wait for room, each with what its sender waits for: None for an
         # ask, which waits for its reply anyway.
@@ -125,7 +119,8 @@ class MessageQueue:
         # The actor's own thread, if others may put into its inbox.
         self.thread: int | None = get_ident() if threaded else None
         # An inbox is used by one thread at a time, so that it needs no locks of its own.
-        self._lock: AbstractContextManager[Any] = Lock() if threaded else _NO_LOCK
+        # Without threads a reentrant lock does nothing, in less time than a `nullcontext`.
+        self._lock: AbstractContextManager[Any] = Lock() if threaded else RLock()
         self._many: int = _MANY
         self._waking: bool = False
         self._ending: StopRequest | None = None
@@ -138,7 +133,6 @@ class MessageQueue:
 
     # ------------------------------------------------------------ in
 
-    @property
     def takes_bare(self) -> bool:
         """Whether a message that is sent now needs no envelope, because no code would read it.
 
@@ -156,11 +150,15 @@ class MessageQueue:
         sender = system.current_cell()
         return sender is None or envelope_of(sender) is None
 
-    def put_at_once(self, message: Any) -> bool:
-        """Accept a message of `tell` if there is room and no sender waits."""
+    def put_at_once(self, message: Any, reply: Any = None) -> bool:
+        """Accept a message if there is room and no sender waits.
+
+        The message of an ask comes with its *reply*, and in an envelope if it needs one.
+        """
         # Shortcut of `put`.
-        cell, items, is_bare = self.cell, self.items, False
-        if not (self.is_direct and cell.system.world.direct):
+        cell, items = self.cell, self.items
+        system = cell.system
+        if not (self.is_direct and system.world.direct) or get_ident() != system.thread:
             return False
         fifo: Any = self.inbox
         if fifo is not None:
@@ -172,13 +170,13 @@ class MessageQueue:
                 or (capacity is not None and len(items) >= capacity)
             ):
                 return False
-            # An inbox says `None` and `Full`.
-            is_bare = self.takes_bare and message is not None and type(message) is not Full
-        if cell.state == IDLE and get_ident() != cell.system.thread:
-            return False  # which is an error
-        if not is_bare:
-            sender = cell.system.actor_or_run()
-            message = MessageEnvelope(cell, message, "tell", sender, None, None)
+        if reply is not None:
+            if not cell.is_alive:
+                return False
+            message = item_of(message, reply)
+        # An inbox says `None` and `Full`.
+        elif fifo is None or message is None or type(message) is Full or not self.takes_bare():
+            message = MessageEnvelope(cell, message, "tell", system.actor_or_run(), None, None)
         items.append(message)
         if cell.state == IDLE:
             cell.enqueue()
@@ -265,7 +263,7 @@ class MessageQueue:
             return
         if refused is None:
             self._wake()
-        elif isfuture(refused):
+        elif type(refused) is not Full and isfuture(refused):
             envelope.under_way = refused
             refused.add_done_callback(partial(arrived, envelope))
         elif type(refused) is not Full:
@@ -300,7 +298,8 @@ class MessageQueue:
                 self._behind.came(envelope)
             # Those that wait for room come first.
             refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
-        if type(refused) is Full:
+        # An ask behind other senders waits in any case; a sweep for each would be quadratic.
+        if type(refused) is Full and not (self.blocked and envelope.reply is not None):
             self.forget_withdrawn()
             with self._lock:
                 refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
@@ -318,10 +317,9 @@ class MessageQueue:
         withdrawn: list[MessageEnvelope] = []
 
         def leaves(item: Queued) -> bool:
-            if type(item) is not MessageEnvelope:
-                return False
-            if item.reply is None or not item.reply.done():
-                if item.withdrawn() is None:
+            reply = opened(item)[1]
+            if reply is None or not reply.done():
+                if type(item) is not MessageEnvelope or item.withdrawn() is None:
                     return False
                 withdrawn.append(item)
             self._gone(item)
@@ -499,8 +497,12 @@ class MessageQueue:
         """Put an item into an envelope if it has none: it came from a broker, say."""
         if type(item) is MessageEnvelope:
             return item
-        message = item if self.is_fifo else item.message  # only there do messages wait bare
-        return MessageEnvelope(self.cell, message, "tell", None, None, None)
+        # Only in a FIFO do messages wait bare.
+        message, reply = opened(item) if self.is_fifo else (item.message, None)
+        kind: MessageKind = "tell" if reply is None else "ask"
+        envelope = MessageEnvelope(self.cell, message, kind, None, None, None)
+        envelope.reply = reply
+        return envelope
 
     def _rested(self) -> None:
         self._resting = False
@@ -570,7 +572,8 @@ class MessageQueue:
     @property
     def waiting(self) -> int:
         """How many messages wait in the inbox."""
-        return 0 if self.inbox is None or self._resting else len(self.inbox)
+        inbox: Any = self.inbox
+        return 0 if inbox is None or self._resting else len(inbox.items if self.is_fifo else inbox)
 
     @property
     def is_clear(self) -> bool:

@@ -112,8 +112,8 @@ class MessageEnvelope:
         self.sender_cell: Cell | Run | None = sender
         self.options: SendOptions | None = options
         self.limit: float | None = limit  # when its sender stops waiting, on the loop's clock
-        # Whether it has no options, deadline, token, stream or trail.
-        self.is_simple: bool = options is None and limit is None
+        # Whether it has no options, token, stream or trail.
+        self.is_simple: bool = options is None
         self.sent: float = system.time()
         self.handled_by: Cell = cell  # the cell whose driver handles it
         self.is_handled: bool = False  # whether that is happening now

@@ -390,6 +390,4 @@ def new_reply(
         return reply
     if cell.system.current_cell() is not None:
         return for_handler(cell, message)
-    if type(message) is Phase:
-        return cell.system.loop.create_future()
-    return cell.system.world.promise(cell)
+    return cell.system.loop.create_future()

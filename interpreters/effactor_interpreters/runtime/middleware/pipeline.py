@@ -188,7 +188,7 @@ def receive(
     """Handle a message, in the driver of *cell*: call middleware and handler, and tell listeners.
 
     The cell is the receiver, or one of its routees. *is_within_limits* says whether the message's
-    deadline and the like have been seen to. The result is the reply, `STASHED`, or a `Refusal`.
+    token and the like have been seen to. The result is the reply, `STASHED`, or a `Refusal`.
     """
     system, message = cell.system, envelope.message
     settings = envelope.cell.cold_state_made
@@ -210,6 +210,9 @@ def receive(
     envelope.is_handled = True
     if told is not None and Delivered in told.wanted:
         told.emit(Delivered(envelope, message, system.loop.time()))
+    limit = envelope.limit
+    if limit is not None:  # what the handler asks others is limited, too
+        system.limit((cell, limit))
     try:
         if chain is None:
             answer: Any = timed(call_handler, cell, envelope, message)
@@ -245,6 +248,8 @@ def receive(
             raise
         answer = None  # it is not needed any more
     finally:
+        if limit is not None:
+            system.limit(None)
         envelope.is_handled = False
         envelope.reply = None  # what follows from this message may keep the envelope
         if envelope.caused_by is not None:
@@ -262,20 +267,18 @@ def receive(
 def _receive_within_limits(
     envelope: MessageEnvelope, cell: Cell, configuration: Configuration | None
 ) -> Generator[Any, Any, Any]:
-    """Do the same for a message that may be withdrawn, has a deadline, or passes something on."""
+    """Do the same for a message that may be withdrawn, or passes something on."""
     error = envelope.withdrawn()
     if error is not None:
         return Refusal(error)
     system = cell.system
-    token, stream, limit = envelope.cancellation, envelope.stream, envelope.limit
+    token, stream = envelope.cancellation, envelope.stream
     unlink = None if token is None else token.on_cancel(cell.cancel)
-    # What the handler asks others meanwhile is limited, too, or followed.
+    # What the handler asks others meanwhile is cancelled with it, or followed.
     followed = stream is not None or envelope.trail is not None
     passes_on = token is not None or followed
     if passes_on:
         system.limits += 1
-    if limit is not None:
-        system.limit((cell, limit))
     acted_for = ACTS_FOR.get() if followed else None
     if followed:
         ACTS_FOR.set(envelope)
@@ -290,8 +293,6 @@ def _receive_within_limits(
             current_key.set(None)
         if passes_on:
             system.limits -= 1
-        if limit is not None:
-            system.limit(None)
         if followed:
             ACTS_FOR.set(acted_for)  # the actor's next message does not follow from this one
         if unlink is not None:

@@ -22,7 +22,7 @@ from effactor_interpreters.fibers.signals import FATAL, SUSPENDED, AtOnce, Opera
 from effactor_interpreters.fibers.timeouts import sleep
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
-from effactor_interpreters.runtime.asking.ask import Asker, awaiting, enter_in_envelope, patience
+from effactor_interpreters.runtime.asking.ask import Asker, awaiting, patience, send_ask
 from effactor_interpreters.runtime.asking.inline import enter
 from effactor_interpreters.runtime.context import ephemeral_ask, ephemeral_inline, timers
 from effactor_interpreters.runtime.context.context import BECOMING
@@ -76,7 +76,7 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
         else:
             asker = Asker(system, fiber)
             timeout = asker.within(patience(system, timeout, "free_ask"))
-            reply = enter_in_envelope(cell, message, asker, timeout, options)
+            reply = send_ask(cell, message, asker.sender, fiber, timeout, options)
     except FATAL:
         raise
     except BaseException as error:
