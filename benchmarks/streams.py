@@ -106,7 +106,7 @@ async def against_faust(effort: Effort) -> list[Row]:
         async def send() -> None:
             last = handled[name] + events
             for each in range(events):
-                await agent.cast(each)
+                await agent.send(value=each)  # in Faust, a little quicker than `cast`
             while handled[name] < last:  # noqa: ASYNC110 - theirs has no event
                 await asyncio.sleep(0)
 

@@ -36,7 +36,7 @@ class Relay(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
         self.following = following
 
     def on_receive(self, message: Any) -> Any:
-        return 0 if self.following is None else 1 + self.following.ask(message, timeout=PATIENCE)
+        return 0 if self.following is None else 1 + self.following.ask(message)
 
 
 class Pykka(Library):
@@ -68,13 +68,13 @@ class Pykka(Library):
     async def ask(self, actor: Any, times: int) -> None:
         message = Get(1)
         for _ in range(times):
-            actor.ask(message, timeout=PATIENCE)
+            actor.ask(message)
 
     @override
     async def ask_chain(self, first: Any, times: int) -> int:
         message, answer = Hop(), 0
         for _ in range(times):
-            answer = first.ask(message, timeout=PATIENCE)
+            answer = first.ask(message)
         return answer
 
     @override
@@ -84,7 +84,7 @@ class Pykka(Library):
             for _ in range(each - 1):
                 actor.tell(message)
         for actor in actors:
-            actor.ask(message, timeout=PATIENCE)
+            actor.ask(message)
 
     @override
     async def handled(self, actors: Sequence[Any]) -> int:

@@ -68,15 +68,19 @@ class Xoscar(Library):
             uid=f"actor-{next(self._numbers)}",
         )
 
+    async def _local(self, actor: Any, *arguments: Any) -> Any:
+        """Start an actor, and return the quicker ref, which skips the pool's messages."""
+        return await xoscar.actor_ref(await self._create(actor, *arguments))
+
     @override
     async def start(self, count: int) -> list[Any]:
-        return [await self._create(Counting) for _ in range(count)]
+        return [await self._local(Counting) for _ in range(count)]
 
     @override
     async def start_chain(self, length: int) -> Any:
         first = None
         for _ in range(length):
-            first = await self._create(Relay, first)
+            first = await self._local(Relay, first)
         return first
 
     @override
@@ -117,4 +121,4 @@ class Xoscar(Library):
 
     @override
     async def live_and_die(self, count: int) -> None:
-        await self.stop(await self.start(count))
+        await self.stop([await self._create(Counting) for _ in range(count)])

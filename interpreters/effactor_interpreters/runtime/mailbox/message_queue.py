@@ -298,8 +298,9 @@ class MessageQueue:
                 self._behind.came(envelope)
             # Those that wait for room come first.
             refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
+        is_ask = envelope.reply is not None
         # An ask behind other senders waits in any case; a sweep for each would be quadratic.
-        if type(refused) is Full and not (self.blocked and envelope.reply is not None):
+        if type(refused) is Full and not (self.is_fifo and self.blocked and is_ask):
             self.forget_withdrawn()
             with self._lock:
                 refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)

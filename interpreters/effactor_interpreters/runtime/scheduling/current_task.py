@@ -20,6 +20,7 @@ import asyncio.tasks
 import sys
 import types
 from collections import deque
+from functools import partial
 from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, ParamSpec
 
@@ -75,17 +76,14 @@ def known_as(name: str) -> Callable[[type[C]], type[C]]:
 class _Swapping:
     """The mapping of loops to current tasks, for Pythons without a dict of them (3.14)."""
 
+    # asyncio's own functions: with methods written in Python, a swap takes twice as long.
+    # Without the function nothing is swapped, which `supported` notices.
+    _swap: Any = getattr(asyncio.tasks, "_swap_current_task", lambda *_, **__: None)
+    __setitem__: Any = staticmethod(_swap)
+    __delitem__: Any = staticmethod(partial(_swap, task=None))
+
     def __init__(self) -> None:
-        self._swap: Any = getattr(asyncio.tasks, "_swap_current_task", None)
-
-    def get(self, loop: asyncio.AbstractEventLoop) -> Any:
-        return asyncio.current_task(loop)
-
-    def __setitem__(self, loop: asyncio.AbstractEventLoop, task: Any) -> None:
-        self._swap(loop, task)
-
-    def __delitem__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self._swap(loop, None)
+        self.get: Any = asyncio.current_task
 
 
 # A plain dict up to 3.13; later Pythons still have one, and do not look at it. A mapping and
