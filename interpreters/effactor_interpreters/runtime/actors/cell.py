@@ -313,7 +313,7 @@ class Cell(TaskProtocol, FiberOwner):
         timeout = system.ask_timeout if timeout is None else patience(system, timeout, "ask")
         if system.limits:
             timeout = Asker(system).within(timeout)
-        reply = send_ask(self, message, system.actor_or_run(), None, timeout, options)
+        reply = send_ask(self, message, None, timeout, options)
         if reply is None:
             return system.output
         asker = system.current_cell() if type(reply) is Wait else None

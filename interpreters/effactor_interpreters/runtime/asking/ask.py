@@ -10,7 +10,7 @@ from effactor._arguments import waiting_time
 from effactor.errors import AskTimeout
 from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.asking import deadlocks
-from effactor_interpreters.runtime.asking.inline import begin, enter, run_inline
+from effactor_interpreters.runtime.asking.inline import begin, enter, enveloped, run_inline
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself, when_stopped
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
@@ -144,19 +144,14 @@ async def join(cell: Cell) -> None:
 
 
 def send_ask(
-    cell: Cell,
-    message: object,
-    sender: Any,
-    fiber: Fiber | None,
-    timeout: float | None,
-    options: SendOptions | None,
+    cell: Cell, message: Any, fiber: Fiber | None, waits: float | None, options: SendOptions | None
 ) -> Any:
     """Do the same as `enter` for any cell, with an envelope if some code will read it.
 
-    The sender waits *timeout* seconds; None is for ever.
+    *waits* is for how many seconds the sender waits; None is for ever.
     """
     system = cell.system
-    limit = None if timeout is None else system.time() + timeout
+    limit = None if waits is None else system.time() + waits
     mailbox: Any = cell.mailbox
     queue = mailbox if type(mailbox) is MessageQueue else None
     is_bare = options is None and (cell.is_plain if queue is None else queue.takes_bare())
@@ -166,11 +161,11 @@ def send_ask(
         if outer is not None and (limit is None or outer < limit):
             limit = outer
     if is_bare and (fiber is not None or system.limits):
-        passed_on = current_envelope(sender)
+        passed_on = current_envelope(system.actor_or_run() if fiber is None else fiber.owner)
         is_bare = passed_on is None or not passed_on.passes_on
     if is_bare and queue is None:
         return enter(cell, message, fiber, limit)
-    envelope = None if is_bare else MessageEnvelope(cell, message, "ask", sender, options, limit)
+    envelope = None if is_bare else enveloped(cell, message, fiber, options, limit)
     token = None if envelope is None or envelope.is_simple else envelope.cancellation
     if envelope is not None and token is not None and token.cancelled:
         reply = new_reply(cell, message, fiber)
@@ -189,7 +184,7 @@ def send_ask(
         if is_simple and queue is not None and queue.put_at_once(envelope or message, reply):
             run_inline(cell)
         else:
-            envelope = envelope or MessageEnvelope(cell, message, "ask", sender, None, limit)
+            envelope = envelope or enveloped(cell, message, fiber, None, limit)
             system.world.deliver(cell, item_of(envelope, reply))
             run_inline(cell)
             limit_wait(envelope, reply)

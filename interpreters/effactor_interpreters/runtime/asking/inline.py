@@ -19,6 +19,7 @@ from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, RESERVE, 
 from effactor_interpreters.runtime.scheduling.states import IDLE, QUEUED, RUNNING, STASHED
 
 if TYPE_CHECKING:
+    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.dispatch.driver import Driver
@@ -79,11 +80,18 @@ def queue(cell: Cell, message: object, fiber: Fiber | None, limit: float | None)
     if limit is None:
         item: Any = Question((message, reply))
     else:  # its handler must know
-        asker = system.actor_or_run() if fiber is None else fiber.owner
-        item = item_of(MessageEnvelope(cell, message, "ask", asker, None, limit), reply)
+        item = item_of(enveloped(cell, message, fiber, None, limit), reply)
     system.world.deliver(cell, item)
     run_inline(cell)
     return reply
+
+
+def enveloped(
+    cell: Cell, message: Any, fiber: Fiber | None, options: SendOptions | None, limit: float | None
+) -> MessageEnvelope:
+    """Put an ask of a program, or else of the running coroutine, into an envelope."""
+    sender = cell.system.actor_or_run() if fiber is None else fiber.owner
+    return MessageEnvelope(cell, message, "ask", sender, options, limit)
 
 
 def run_inline(cell: Cell) -> None:

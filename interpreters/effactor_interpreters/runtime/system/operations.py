@@ -74,9 +74,8 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
             reply = enter(cell, message, fiber)
             timeout = system.ask_timeout
         else:
-            asker = Asker(system, fiber)
-            timeout = asker.within(patience(system, timeout, "free_ask"))
-            reply = send_ask(cell, message, asker.sender, fiber, timeout, options)
+            timeout = Asker(system, fiber).within(patience(system, timeout, "free_ask"))
+            reply = send_ask(cell, message, fiber, timeout, options)
     except FATAL:
         raise
     except BaseException as error:
