@@ -258,11 +258,6 @@ def _plan(plan: Any) -> tuple[Fault, ...]:
     return faults
 
 
-def check_faults(where: str, faults: object) -> None:
-    """Check the argument `faults`."""
-    check_type(where, "faults", faults, Faults | None, "Faults(...), as in Faults(crash=True)")
-
-
 @dataclass(frozen=True, slots=True)
 class Situation:
     """The situation after a possible fault.

@@ -12,8 +12,7 @@ from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
 from effactor.faults import minority_of
 from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.events.events import Event
-from effactor_interpreters.simulation.faults.events import splits
-from effactor_interpreters.simulation.faults.state import Cut
+from effactor_interpreters.simulation.faults.events import Cut, splits
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation
@@ -50,7 +49,7 @@ def gossiping(number: int, sim: Simulation) -> int:
 
 def told(source: str, target: str) -> Event:
     """Make a message on its way."""
-    return Event(0, 0, (source, target), source, target, None)
+    return Event((0, 0), (source, target), source, target, None)
 
 
 def test_all_ways_to_part_a_few_actors_are_offered_if_they_hold_something_up() -> None:

@@ -19,7 +19,7 @@ import pytest
 from effactor import Actor
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
-from effactor_interpreters.simulation.sandbox import blocking
+from effactor_interpreters.simulation.sandbox import threads
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -239,7 +239,7 @@ def test_a_function_that_waits_cannot_be_simulated(name: str) -> None:
 
 
 def test_a_wait_in_c_does_not_hang(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(blocking, "PATIENCE", 0.2)
+    monkeypatch.setattr(threads, "PATIENCE", 0.2)
     held = threading.RLock()
 
     def work() -> None:

@@ -32,7 +32,7 @@ import pytest
 
 from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
 from effactor_interpreters.fibers.places import is_machinery
-from effactor_interpreters.simulation.choices.conditions import CALM, conditions_of
+from effactor_interpreters.simulation.choices.conditions import CALM
 from effactor_interpreters.simulation.choices.script import Script
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
@@ -198,7 +198,7 @@ class _Test:
     def _alone(self) -> str:
         """Say why several processes cannot explore this test; empty if they can."""
         strategy = self._settings.get("strategy", "portfolio")
-        if not hasattr(strategy_of("explore", strategy, 0), "independent"):
+        if not strategy_of("explore", strategy, 0).samples:
             return f"the strategy {strategy!r} derives each schedule from the previous one"
         try:
             pickle.dumps(self._scenario)
@@ -302,13 +302,10 @@ def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
         # A failure is told with a smaller delay than the search had, if it needs none.
         if had > asked if name in {"max_delay", "jitter"} else had != asked:
             return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
-    conditions = conditions_of(
-        "explore",
-        settings.get("faults"),
-        "fifo",
-        lossy=settings.get("lossy", False),
-        duplicating=settings.get("duplicating", False),
-    )
+    given = {
+        name: settings[name] for name in ("faults", "lossy", "duplicating") if name in settings
+    }
+    conditions = replace(CALM, **given).checked("explore")
     for fault in recording.script.faults:
         if fault.kind != "heal" and fault.kind not in conditions.kinds:
             return f"contains the fault {fault.kind}, which the test does not allow any more"

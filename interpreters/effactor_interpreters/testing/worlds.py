@@ -19,10 +19,10 @@ from typing_extensions import TypeVar, override
 
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
+    JITTER,
     MAX_DELAY,
     Conditions,
     TaskOrder,
-    conditions_of,
 )
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
@@ -35,7 +35,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.strategies import strategy_of
-from effactor_interpreters.simulation.strategies.randomized import Priorities
+from effactor_interpreters.simulation.strategies.strategy import Priorities
 from effactor_interpreters.testing.session_summary import note as note_hits
 
 if TYPE_CHECKING:
@@ -374,15 +374,8 @@ def worlds(
             f"worlds: strategy must be one of {known}, got {strategy!r}; the other strategies of "
             "explore cannot be combined with Hypothesis"
         )
-    conditions = conditions_of(
-        "worlds",
-        faults,
-        delivery,
-        lossy=lossy,
-        duplicating=duplicating,
-        order=order,
-        max_delay=max_delay,
-    )
+    given = Conditions(delivery, lossy, duplicating, faults, JITTER, order, max_delay)
+    conditions = given.checked("worlds")
 
     @st.composite
     def drawn(draw: st.DrawFn) -> World:

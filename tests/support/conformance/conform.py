@@ -22,7 +22,7 @@ from effactor.errors import EffactorError
 from effactor.interpreters import Run
 from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
-from effactor_interpreters.simulation.choices.conditions import conditions_of
+from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Following
 from effactor_interpreters.simulation.events.events import Beginning, Delivery, Firing, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
@@ -327,8 +327,8 @@ def conform(
     check_seed("conform", seed)
     check_count("conform", "attempts", attempts)
     check_count("conform", "max_steps", max_steps)
-    conditions = conditions_of(
-        "conform", faults, delivery, lossy=lossy, duplicating=duplicating, max_delay=math.inf
+    conditions = Conditions(delivery, lossy, duplicating, faults, max_delay=math.inf).checked(
+        "conform"
     )
     trials = Trials(scenario, seed, max_steps, conditions)
     prefix: dict[int, int] = {}

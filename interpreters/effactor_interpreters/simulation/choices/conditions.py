@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from effactor._arguments import check_choice, check_type, number
-from effactor.faults._budget import Faults, check_faults
+from effactor.faults._budget import Faults
 from effactor.faults._fault import KINDS, Kind
 from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
 
@@ -68,22 +68,17 @@ class Conditions:
         """Whether partial-order reduction finds all outcomes: it knows no faults and no turns."""
         return self.is_calm and self.delivery == "fifo" and self.order == "any"
 
-    def proves(self, strategy: str) -> bool:
-        """Tell whether a strategy that has no schedule left has found all outcomes.
-
-        What is planned may make a difference between orders that `dpor` takes to be the same.
-        """
-        return strategy != "dpor" or self.reduces
-
     @property
     def chosen(self) -> tuple[Kind, ...]:
         """The kinds of faults that are chosen as events are, in the order of `KINDS`."""
-        kinds: set[Kind] = set() if self.faults is None else {*self.faults.most}
-        if self.lossy:
-            kinds.add("drop")
-        if self.duplicating:
-            kinds.add("duplicate")
+        kinds = {*self.free, *(() if self.faults is None else self.faults.most)}
         return tuple(kind for kind in KINDS if kind in kinds)
+
+    @property
+    def free(self) -> list[Kind]:
+        """The kinds of faults that need no budget."""
+        wanted: dict[Kind, bool] = {"drop": self.lossy, "duplicate": self.duplicating}
+        return [kind for kind in wanted if wanted[kind]]
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
@@ -124,6 +119,20 @@ class Conditions:
             said.append(f"{kind} {times(count)} (only {who})" if only else f"{kind} {times(count)}")
         return ", ".join(said)
 
+    def checked(self, where: str) -> Conditions:
+        """Check them as arguments of a function; round the jitter, as tokens do."""
+        number(where, "jitter", self.jitter, kind="part of a sleep's time", most=_MOST_JITTER)
+        check_choice(where, "order", self.order, TASK_ORDERS)
+        if self.max_delay != math.inf:
+            number(where, "max_delay", self.max_delay, others=", or math.inf")
+        expected = "Faults(...), as in Faults(crash=True)"
+        check_type(where, "faults", self.faults, Faults | None, expected)
+        check_choice(where, "delivery", self.delivery, ORDERS)
+        hint = "; for a bounded number of faults write faults=Faults(...)"
+        check_type(where, "lossy", self.lossy, bool, "True or False", hint)
+        check_type(where, "duplicating", self.duplicating, bool, "True or False", hint)
+        return replace(self, jitter=round(self.jitter, 3))
+
     def without_choice(self) -> Conditions:
         """Leave only what happens in any case, for runs that repeat the rest."""
         faults = None if self.faults is None else self.faults.without_choice()
@@ -137,34 +146,6 @@ def times(count: int) -> str:
 
 CALM = Conditions()
 """Messages of one sender and receiver in order, and nothing goes wrong."""
-
-
-def conditions_of(
-    where: str,
-    faults: Faults | None,
-    delivery: Order,
-    *,
-    lossy: bool,
-    duplicating: bool,
-    jitter: float = JITTER,
-    order: TaskOrder = "any",
-    max_delay: float = MAX_DELAY,
-) -> Conditions:
-    """Check the arguments of `explore` and `simulate`.
-
-    Args:
-        faults: What may go wrong, or None.
-    """
-    number(where, "jitter", jitter, kind="part of a sleep's time", most=_MOST_JITTER)
-    check_choice(where, "order", order, TASK_ORDERS)
-    if max_delay != math.inf:
-        number(where, "max_delay", max_delay, others=", or math.inf")
-    check_faults(where, faults)
-    check_choice(where, "delivery", delivery, ORDERS)
-    hint = "; for a bounded number of faults write faults=Faults(...)"
-    check_type(where, "lossy", lossy, bool, "True or False", hint)
-    check_type(where, "duplicating", duplicating, bool, "True or False", hint)
-    return Conditions(delivery, lossy, duplicating, faults, round(jitter, 3), order, max_delay)
 
 
 def check_reduction(where: str, strategy: str, conditions: Conditions) -> None:

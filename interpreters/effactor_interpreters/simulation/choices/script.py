@@ -50,8 +50,6 @@ class Tape:
         choices: The index taken at each choice.
         widths: The number of options there were.
         position: Choices between events so far; those of faults are not counted.
-        picked: For each of these that was not the default: its position, the index taken,
-            the event, and the default.
         sees_all: Whether the chooser is asked before every step.
         footprints: What steps touch is noted here, if the chooser wants to know.
     """
@@ -61,35 +59,17 @@ class Tape:
         self.choices: list[int] = []
         self.widths: list[int] = []
         self.position: int = 0
-        self.picked: list[tuple[int, int, Event, Event]] = []
         self.sees_all: bool = getattr(chooser, "sees_all", False)
         self.footprints: Footprints | None = getattr(chooser, "footprints", None)
 
-    def choose(self, options: Sequence[Event]) -> int:
-        """Take one of *options*."""
-        index = self.chooser(len(self.choices), options)
-        width = len(options)
-        if width > 1:
+    def choose(self, options: Sequence[Event], faults: Sequence[FaultEvent] = ()) -> int:
+        """Take one of *options*, or one of *faults*, which come after them."""
+        offered = [*options, *faults] if faults else options
+        index = self.chooser(len(self.choices), offered)
+        if len(offered) > 1:
             self.choices.append(index)
-            self.widths.append(width)
-            if index:
-                self.picked.append((self.position, index, options[index], options[0]))
-            self.position += 1
-        return index
-
-    def choose_or_fault(self, options: list[Event], faults: list[FaultEvent]) -> int:
-        """Take one of *options*, or one of *faults*, which come after them.
-
-        Args:
-            faults: What may go wrong instead; at least one.
-        """
-        index = self.chooser(len(self.choices), [*options, *faults])
-        self.choices.append(index)
-        self.widths.append(len(options) + len(faults))
-        if index < len(options) and len(options) > 1:
-            if index:
-                self.picked.append((self.position, index, options[index], options[0]))
-            self.position += 1
+            self.widths.append(len(offered))
+            self.position += index < len(options) and len(options) > 1
         return index
 
     def fault(self, spared: Event, faults: list[FaultEvent]) -> int | None:
@@ -138,6 +118,7 @@ class UniformRandom:
         return int(self.uniform() * len(options))
 
 
+@dataclass(eq=False)
 class Following:
     """Follows recorded deviations, and the default elsewhere.
 
@@ -146,19 +127,17 @@ class Following:
             last option is taken.
     """
 
-    def __init__(self, deviations: dict[int, int], *, strict: bool) -> None:
-        self._deviations = deviations
-        self._strict = strict
+    deviations: dict[int, int]
+    strict: bool
 
     def __call__(self, position: int, options: Sequence[Event]) -> int:
         """Take what was recorded."""
-        index = self._deviations.get(position, 0)
+        index = self.deviations.get(position, 0)
         if index < len(options):
             return index
-        if self._strict:
-            raise NonDeterminism(
-                f"at least {index + 1} options at choice {position}", f"{len(options)} options"
-            )
+        if self.strict:
+            expected = f"at least {index + 1} options at choice {position}"
+            raise NonDeterminism(expected, f"{len(options)} options")
         return len(options) - 1
 
 
@@ -341,14 +320,11 @@ class Retracing:
         if index >= len(options):
             self.forced += 1  # the scenario may swallow what is raised here
             expected = f"at least {index + 1} options at choice {position}"
-            raise NonDeterminism(expected, f"{len(options)} options{_listed(options)}")
+            listed = "; ".join(event.describe() for event in options)
+            raise NonDeterminism(expected, f"{len(options)} options ({listed})")
         for number, expected_event in ((index, deviation.event), (0, deviation.default)):
             event = options[number]
             if identity(event) != expected_event:
                 self.forced += 1
                 expected = f"another event as option {number} of choice {position}"
                 raise NonDeterminism(expected, event.describe())
-
-
-def _listed(options: Sequence[Event]) -> str:
-    return f" ({'; '.join(event.describe() for event in options)})"

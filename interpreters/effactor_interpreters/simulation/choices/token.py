@@ -15,6 +15,7 @@ from __future__ import annotations
 import base64
 import zlib
 from dataclasses import dataclass, field
+from io import BytesIO
 from typing import TYPE_CHECKING, Any, Final, get_args
 
 from effactor._quoting import quoted
@@ -155,26 +156,20 @@ def decode(token: str, scenario: str | None) -> Recording:
     if not is_text or not token.startswith(PREFIX):
         raise BadToken(token if is_text else quoted(token), f"a token starts with {PREFIX!r}")
     text = token[len(PREFIX) :].rstrip()
-    damaged = BadToken(token, "it is damaged; copy the complete token")
     try:
         data = base64.b64decode(text + "=" * (-len(text) % 4), altchars=b"-_", validate=True)
-    except ValueError:
-        raise damaged from None
-    if len(data) < 2 or zlib.crc32(data[:-2]).to_bytes(4, "big")[:2] != data[-2:]:  # noqa: PLR2004
-        raise damaged
-    reader = _Reader(data[:-2])
-    try:
-        written = _read(reader, scenario)
-    except (IndexError, ValueError):
-        raise damaged from None
+        if zlib.crc32(data[:-2]).to_bytes(4, "big")[:2] != data[-2:]:
+            raise ValueError
+        written = _read(_Reader(data[:-2]), scenario)
+    except (IndexError, OverflowError, ValueError):
+        raise BadToken(token, "it is damaged; copy the complete token") from None
     if written is None:
         reason = f"it does not belong to the scenario {scenario!r}"
         raise BadToken(token, f'{reason}; if the scenario was renamed, replay with mode="guided"')
     lossy = {("drop", "step"), ("duplicate", "step")}
     if sum((each.kind, each.place) not in lossy for each in written.script.faults) > _FAULTS:
-        raise BadToken(
-            token, f"it has more than {_FAULTS:,} faults, so the replay would take too long"
-        )
+        reason = f"it has more than {_FAULTS:,} faults, so the replay would take too long"
+        raise BadToken(token, reason)
     return written
 
 
@@ -225,18 +220,13 @@ def _varint(data: bytearray, number: int) -> None:
     data.append(number)
 
 
-class _Reader:
+class _Reader(BytesIO):
     """Reads what a token was made of; IndexError where it ends too early, or a number too late."""
-
-    def __init__(self, data: bytes) -> None:
-        self._data = data
-        self._at = 0
 
     def varint(self) -> int:
         number = 0
         for place in range(_NUMBER_BYTES):
-            byte = self._data[self._at]
-            self._at += 1
+            byte = self.read(1)[0]
             number |= (byte & 0x7F) << 7 * place
             if byte < 0x80:  # noqa: PLR2004 - the continuation bit
                 return number
@@ -249,8 +239,7 @@ class _Reader:
         return self._take(self.varint()).decode()
 
     def _take(self, size: int) -> bytes:
-        part = self._data[self._at : self._at + size]
+        part = self.read(size)
         if len(part) < size:
             raise IndexError
-        self._at += size
         return part

@@ -7,6 +7,7 @@ causal chain first: what the latest step caused, before older events.
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias
 
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -54,11 +54,12 @@ Channel: TypeAlias = "tuple[str, Cell, bool]"
 """From whom messages come, to whom they go, and whether they are urgent: these stay in order."""
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Event:
     """Something that may happen next.
 
     Attributes:
-        order: Sorts events into the default order.
+        order: Sorts events into the default order: minus the step that caused it, and its number.
         key: Its identity, the same in every run that reaches it: who caused it, in which of its
             fibers, and its number among the effects of that fiber.
         source: Path of the participant that caused it.
@@ -67,19 +68,14 @@ class Event:
         is_fault: Whether it is something that goes wrong.
     """
 
-    __slots__ = ("key", "order", "source", "subject", "target")
+    order: tuple[int, int]
+    key: Key
+    source: str
+    target: str
+    subject: Any
 
-    is_fault: bool = False
+    is_fault: ClassVar[bool] = False
     _kind: ClassVar[Kind]  # of a class whose events are all of one kind
-
-    def __init__(
-        self, step: int, seq: int, key: Key, source: str, target: str, subject: Any
-    ) -> None:
-        self.order: tuple[int, int] = (-step, seq)
-        self.key: Key = key
-        self.source: str = source
-        self.target: str = target
-        self.subject: Any = subject
 
     @property
     def kind(self) -> Kind:
@@ -122,22 +118,18 @@ class Delivery(Event):
 
     def __init__(
         self,
-        step: int,
-        seq: int,
-        key: Key,
+        place: Place,
         source: str,
         cell: Cell,
         message: Any,
         reply: Any,
         *,
-        urgent: bool,
+        urgent: bool = False,
     ) -> None:
         # Not by the class above: each message is one of these.
-        self.order: tuple[int, int] = (-step, seq)
-        self.key: Key = key
-        self.source: str = source
-        self.target: str = cell.ref.path
-        self.subject: Any = message.message if type(message) is MessageEnvelope else message
+        step, seq, self.key = place
+        self.order, self.source, self.target = (-step, seq), source, cell.ref.path
+        self.subject = message.message if type(message) is MessageEnvelope else message
         self.cell: Cell = cell
         self.item: Any = message
         self.reply: Any = reply
@@ -243,11 +235,12 @@ class Taking(Delivery):
     __slots__ = ("_taken",)
 
     def __init__(self, cell: ConfiguredCell, envelope: MessageEnvelope | None) -> None:
-        place: Place | None = None if envelope is None else envelope.place
-        step, seq, key = place or (0, 0, (cell.ref.path, "take"))
-        source = cell.ref.path if envelope is None else envelope.source or cell.ref.path
-        reply = None if envelope is None else envelope.reply
-        super().__init__(step, seq, key, source, cell, envelope, reply, urgent=False)
+        path = cell.ref.path
+        place: Place = (envelope and envelope.place) or (0, 0, (path, "take"))
+        source = path if envelope is None else envelope.source or path
+        super().__init__(
+            place, source, cell, envelope, None if envelope is None else envelope.reply
+        )
         self._taken: Any = None
 
     def take(self) -> None:
@@ -255,9 +248,8 @@ class Taking(Delivery):
         cell: Any = self.cell
         if self.item is None:
             self._taken = cell.queue.popleft()
-            message, reply = opened(self._taken)
-            self.reply: Any = reply
-            self.subject: Any = _inside(message)
+            message, self.reply = opened(self._taken)
+            self.subject = message.message if type(message) is MessageEnvelope else message
         else:
             self._taken = cell.queue.take(self.item)
 
@@ -308,11 +300,7 @@ def takings(
     return [] if withdrawn is None else [Taking(cell, withdrawn)]
 
 
-def _inside(message: Any) -> Any:
-    """Take a message out of its envelope, if it is in one."""
-    return message.message if type(message) is MessageEnvelope else message
-
-
+@dataclass(slots=True, eq=False, repr=False)
 class Return(Event):
     """A reply arrives at the sender of the ask.
 
@@ -321,8 +309,6 @@ class Return(Event):
         outcome: `result`, `started` (of an actor), `failure` (the handler raised) or `refusal`.
         is_notice: Whether it says that an actor has started or stopped.
     """
-
-    __slots__ = ("is_notice", "outcome", "reply")
 
     reply: Any
     outcome: str
@@ -354,6 +340,7 @@ class Return(Event):
         return f"{short(self.target)} received {what} {subject} from {short(self.source)}"
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Beginning(Event):
     """A program begins.
 
@@ -361,13 +348,9 @@ class Beginning(Event):
         begin: Runs its first step.
     """
 
-    __slots__ = ("begin",)
-
     _kind = "begin"
 
-    def __init__(self, seq: int, run: Run, begin: Callable[[], object]) -> None:
-        super().__init__(0, seq, (run.path, "begin"), run.path, run.path, None)
-        self.begin: Callable[[], object] = begin
+    begin: Callable[[], object]
 
     @override
     def happen(self, world: SimulatedWorld) -> None:
@@ -378,6 +361,7 @@ class Beginning(Event):
         return f"{short(self.target)} began"
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Arrival(Event):
     """Something outside of the event loop is done: a packet arrives, or a thread's work ends.
 
@@ -390,8 +374,6 @@ class Arrival(Event):
         is_prompt: Whether the next turn of a live loop would see it. Else, by default, it comes
             when nothing is ready any more.
     """
-
-    __slots__ = ("action", "is_prompt", "ways")
 
     _kind = "io"
 
@@ -423,7 +405,7 @@ class Firing(Event):
 
     def __init__(self, timer: VirtualTimer, *, is_early: bool = False, delay: int = 0) -> None:
         source = timer.source
-        Event.__init__(self, timer.step, timer.seq, timer.key, source, source, timer.what)
+        Event.__init__(self, (-timer.step, timer.seq), timer.key, source, source, timer.what)
         self.timer: VirtualTimer = timer
         self.is_early: bool = is_early
         self.delay: int = delay
@@ -440,45 +422,31 @@ class Firing(Event):
         return ending(self.timer.what, short(self.timer.source), past=True)
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Returning:
     """The reply object that the asked actor settles; this sends a `Return` to the sender."""
 
-    __slots__ = ("_notice", "_reply", "_source", "_world", "asker", "sent")
-
-    def __init__(
-        self, world: SimulatedWorld, reply: Any, source: str, asker: str, *, notice: Notice = ""
-    ) -> None:
-        self._world = world
-        self._reply = reply
-        self._source = source
-        self._notice = notice  # of what about the actor it tells, if it is no reply to a message
-        self.asker: str = asker
-        self.sent: bool = False
-
-    @property
-    def asked(self) -> Any:
-        """The reply object of the sender of the ask."""
-        return self._reply
+    _world: SimulatedWorld
+    asked: Any  # the reply object of the sender of the ask
+    _source: str
+    asker: str
+    _notice: Notice = ""  # of what about the actor it tells, if it is no reply to a message
+    sent: bool = False
 
     @property
     def time_limit(self) -> float | None:
         """When the sender's deadline is over."""
-        limit = time_limit_of(self._reply)
+        limit = time_limit_of(self.asked)
         return limit and self._world.clocks.translated(limit, self.asker, self._source)
-
-    @property
-    def is_settled(self) -> bool:
-        """Whether the sender has its outcome, or has given up."""
-        return bool(self._reply.done())
 
     @property
     def is_over(self) -> bool:
         """Whether it is settled, or the sender has given up. Unlike `done`, it records no read."""
-        return self.sent or bool(self._reply.done())
+        return self.sent or bool(self.asked.done())
 
     def done(self) -> bool:
         """Tell the actor whether it is settled, or the sender has given up; this is recorded."""
-        if self.sent or not self._reply.done():
+        if self.sent or not self.asked.done():
             return self.sent
         if self._world.footprints is not None:
             self._world.footprints.found_given_up(self)
@@ -498,21 +466,19 @@ class Returning:
 
     def add_done_callback(self, function: Callable[[Any], object]) -> None:
         """Call *function* when the sender has its outcome, or has given up."""
-        when_settled(self._reply, partial(function, self))
+        when_settled(self.asked, partial(function, self))
 
     def redirect(self, target: Cell) -> None:
         """Learn that another actor will settle it."""
-        redirect(self._reply, target)
+        redirect(self.asked, target)
 
     def cancel(self, msg: Any = None) -> bool:
         """Give up on behalf of the sender."""
-        return bool(self._reply.cancel(msg))
+        return bool(self.asked.cancel(msg))
 
     def _send(self, outcome: str, subject: Any) -> None:
-        self.sent = True
-        self._world.send_back(
-            self._source, self.asker, subject, self._reply, outcome, is_notice=bool(self._notice)
-        )
+        self.sent, world = True, self._world
+        world.send_back(self._source, self.asker, subject, self.asked, outcome, self._notice)
 
 
 def short(path: str) -> str:

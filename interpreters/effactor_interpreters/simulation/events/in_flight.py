@@ -24,7 +24,7 @@ from effactor_interpreters.simulation.events.events import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
@@ -134,10 +134,7 @@ class InFlight:
         if self._causality is not None and not first:
             self._causality.sent(event)
         event.channel = channel = (event.source, event.cell, event.urgent)
-        line = self._lines.get(channel)
-        if line is None:
-            line = self._lines[channel] = []
-        event.line = line
+        event.line = line = self._lines.setdefault(channel, [])
         line.insert(0 if first else len(line), event)
 
     def send_back(self, event: Return) -> None:
@@ -229,8 +226,7 @@ class InFlight:
 
     def pending(self) -> list[Event]:
         """List all that may still happen, now or later."""
-        lines: list[Any] = [*self._unstashed.values(), *self._lines.values()]
-        events: list[Event] = [event for line in lines for event in line if not event.withdrawn()]
+        events: list[Event] = [*self._messages()]
         for taker in self._inboxes:
             queue: Any = taker.queue
             if queue is None:
@@ -240,12 +236,9 @@ class InFlight:
             if len(queue) > shown:  # a request to stop, or mail in a user's own inbox
                 events.append(Taking(taker, None))
             if candidates is not None:
-                events += [
-                    Taking(taker, envelope)
-                    for envelope in candidates()
-                    if envelope.reply is None or not envelope.reply.is_over
-                ]
-        return events + [e for e in self._loose if not (isinstance(e, Return) and e.reply.done())]
+                wanted = (e for e in candidates() if e.reply is None or not e.reply.is_over)
+                events += [Taking(taker, envelope) for envelope in wanted]
+        return events + [event for event in self._loose if not _is_void(event)]
 
     def receivers(self, system: System) -> list[str]:
         """List the path of the receiver for each message to an actor of a system."""
@@ -254,12 +247,11 @@ class InFlight:
 
     def is_any_to(self, system: System) -> bool:
         """Tell whether a message is under way to an actor of a system."""
-        lines: Iterable[Iterable[Delivery]] = (*self._lines.values(), *self._unstashed.values())
-        return any(
-            event.cell.system is system and not event.withdrawn()
-            for line in lines
-            for event in line
-        )
+        return any(event.cell.system is system for event in self._messages())
+
+    def _messages(self) -> Iterator[Delivery]:
+        lines: list[Iterable[Delivery]] = [*self._unstashed.values(), *self._lines.values()]
+        return (event for line in lines for event in line if not event.withdrawn())
 
     # ------------------------------------------------------------ what happens, or is lost
 
@@ -283,23 +275,11 @@ class InFlight:
 
     def lose_mail(self, cell: Cell) -> list[Delivery]:
         """Remove all messages to an actor; the runtime's own items stay."""
-        channels = [channel for channel in self._lines if channel[1] is cell]
-        lines: list[Any] = [self._lines[channel] for channel in channels]
-        if cell in self._unstashed:
-            lines.append(self._unstashed.pop(cell))
-        lost: list[Delivery] = []
-        for line in lines:
-            gone = [
-                e for e in line if not isinstance(e.subject, SystemMessage) or e.subject is START
-            ]
-            for event in gone:
-                line.remove(event)
-                if self._causality is not None:
-                    self._causality.over(event, happened=False)
-            lost += gone
-        for channel in channels:
-            if not self._lines[channel]:
-                del self._lines[channel]
+        sent = [event for line in self._lines.values() for event in line if event.cell is cell]
+        lost = [e for e in sent if not isinstance(e.subject, SystemMessage) or e.subject is START]
+        for event in lost:
+            self.over(event, happened=False)
+        lost += self._unstashed.pop(cell, ())
         return [event for event in lost if not event.withdrawn()]
 
     def redirect(self, cell: Cell, made: Cell) -> None:

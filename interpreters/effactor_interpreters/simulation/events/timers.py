@@ -9,11 +9,12 @@ beyond the jitter: it waits for work, and would be a false alarm if it ended bef
 from __future__ import annotations
 
 import heapq
+from dataclasses import dataclass
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable
 
 
 TIMEOUT: Final = "a timer of asyncio"
@@ -46,6 +47,7 @@ def ending(what: str, source: str = "", *, past: bool = False) -> str:
     return f"{article}{what}{place} {verbs[past]}"
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class VirtualTimer:
     """A timer of the simulated world.
 
@@ -65,35 +67,19 @@ class VirtualTimer:
         late_until: The step up to which it comes last, because it was overtaken.
     """
 
-    __slots__ = (
-        *("callback", "cancelled", "key", "latest", "seq", "source", "step", "what", "when"),
-        *("is_pause", "is_work", "lasts", "late_until"),
-    )
-
-    def __init__(
-        self,
-        when: int,
-        seq: int,
-        key: tuple[Any, ...],
-        step: int,
-        what: str,
-        source: str,
-        callback: Callable[[], object],
-        lasts: int = 0,
-    ) -> None:
-        self.when: int = when
-        self.latest: int = when
-        self.lasts: int = lasts
-        self.is_work: bool = False
-        self.is_pause: bool = False
-        self.late_until: int = 0
-        self.seq: int = seq
-        self.key: tuple[Any, ...] = key
-        self.step: int = step
-        self.what: str = what
-        self.source: str = source
-        self.callback: Callable[[], object] = callback
-        self.cancelled: bool = False
+    when: int
+    latest: int
+    seq: int
+    key: tuple[Any, ...]
+    step: int
+    what: str
+    source: str
+    callback: Callable[[], object]
+    lasts: int = 0
+    is_work: bool = False
+    is_pause: bool = False
+    late_until: int = 0
+    cancelled: bool = False
 
     @property
     def recurs(self) -> bool:
@@ -139,8 +125,8 @@ class Timers:
         heapq.heappush(self.heap, timer)
         self.recent.append(timer)
 
-    def due(self, *, beats: bool = False) -> list[VirtualTimer]:
-        """List the timers that may be next, those with the earliest deadline first."""
+    def due(self, paused: Collection[str] = (), *, beats: bool = False) -> list[VirtualTimer]:
+        """List the timers that may be next, the earliest first; none of an actor that is paused."""
         heap = self.heap
         while heap and heap[0].cancelled:
             heapq.heappop(heap)
@@ -148,16 +134,11 @@ class Timers:
             return []
         first = heap[0]
         # Any other that may be next is behind one of the first one's children in the heap.
-        if not (beats and first.is_work) and all(c.when > first.latest for c in heap[1:3]):
+        may_lose = paused or (beats and first.is_work)
+        if not may_lose and all(child.when > first.latest for child in heap[1:3]):
             return [first]
-        return self._next_of(sorted(t for t in heap if not t.cancelled), beats=beats)
-
-    def due_except(
-        self, stopped: Callable[[VirtualTimer], bool], *, beats: bool
-    ) -> list[VirtualTimer]:
-        """List the same among those that are not stopped."""
-        live = sorted(t for t in self.heap if not t.cancelled and not stopped(t))
-        return self._next_of(live, beats=beats)
+        timers = sorted(t for t in heap if not t.cancelled and t.source not in paused)
+        return self._next_of(timers, beats=beats)
 
     def pending(self) -> list[VirtualTimer]:
         """List all that are set, in no order that means anything."""

@@ -21,18 +21,18 @@ fires, but does not reach a distant timeout.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor.errors import Livelock
 from effactor_interpreters.fibers.places import frames_of
-from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing, Key, short
+from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing, short
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Sequence
 
-    from effactor.traces._record import Kind
     from effactor_interpreters.simulation.sandbox.loop import Callback
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -52,6 +52,7 @@ LATE: Final = 100
 """So many events overtake one that is late: more would starve it, as no live loop does."""
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class WakeUp(Event):
     """A task, handler or callback that is ready goes on.
 
@@ -67,35 +68,14 @@ class WakeUp(Event):
         place: For one that has only let others go on, where it is: see `place_of`. Else None.
     """
 
-    __slots__ = ("begins", "callback", "is_callback", "is_late", "place", "since", "waker")
-
-    def __init__(
-        self,
-        step: int,
-        seq: int,
-        key: Key,
-        source: str,
-        target: str,
-        callback: Callback,
-        place: Any = None,
-        *,
-        waker: str = "",
-        begins: bool = False,
-        is_callback: bool = False,
-    ) -> None:
-        Event.__init__(self, step, seq, key, source, target, None)  # quicker than `super`
-        self.callback: Callback = callback
-        self.place: Any = place
-        self.is_late: bool = False
-        self.since: int = 0
-        self.waker: str = waker
-        self.begins: bool = begins
-        self.is_callback: bool = is_callback
-
-    @property
-    @override
-    def kind(self) -> Kind:
-        return "wake"
+    _kind = "wake"
+    callback: Callback
+    place: Any
+    waker: str = ""
+    begins: bool = False
+    is_callback: bool = False
+    is_late: bool = False
+    since: int = 0
 
     @override
     def happen(self, world: SimulatedWorld) -> None:

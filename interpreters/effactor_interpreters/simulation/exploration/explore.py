@@ -22,7 +22,6 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     TaskOrder,
     check_reduction,
-    conditions_of,
     times,
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
@@ -390,16 +389,8 @@ def explore(
     check_count("explore", "schedules", schedules)
     check_count("explore", "max_steps", max_steps)
     audited = check_share("explore", audit)
-    conditions = conditions_of(
-        "explore",
-        faults,
-        delivery,
-        lossy=lossy,
-        duplicating=duplicating,
-        jitter=jitter,
-        order=order,
-        max_delay=max_delay,
-    )
+    given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
+    conditions = given.checked("explore")
     check_reduction("explore", strategy, conditions)
     plan = strategy_of("explore", strategy, seed, reduces=conditions.reduces)
     check_jobs("explore", jobs, strategy, plan)
@@ -471,7 +462,8 @@ def explore(
     return Verdict(
         failure is None,
         found.runs,
-        found.exhausted and conditions.proves(strategy) and not found.left_out,
+        # What is planned may make a difference between orders that `dpor` takes to be the same.
+        found.exhausted and (strategy != "dpor" or conditions.reduces) and not found.left_out,
         failure,
         None if found.left_out else found.bound,
         len(found.seen),

@@ -81,7 +81,7 @@ class _Part:
 def check_jobs(where: str, jobs: int, strategy: str, plan: Strategy) -> None:
     """Check the number of processes, and whether the strategy can use several."""
     check_count(where, "jobs", jobs)
-    if jobs > 1 and not hasattr(plan, "independent"):
+    if jobs > 1 and not plan.samples:
         raise ValueError(
             f'{where}: jobs={jobs} needs a strategy that draws its schedules, such as "portfolio"; '
             f"{strategy!r} derives each schedule from the previous one, so it needs jobs=1"
@@ -264,7 +264,7 @@ def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part:
         )
     except _Beaten:
         return part
-    part.exhausted, part.bound, part.floors = plan.exhausted, plan.bound, plan.floors
+    part.exhausted, part.bound, part.floors = plan.exhausted, plan.bound, plan.floors()
     if found.failing is not None:
         part.failure = (last, found.draw, found.failing.recorded.tape_deviations)
         board[3 * mine] = last

@@ -151,8 +151,8 @@ def search(
                 break
     found.exhausted = plan.exhausted and not found.drew
     found.bound = plan.bound
-    found.floors = plan.floors
-    found.shared = getattr(plan, "shared", ())
+    found.floors = plan.floors()
+    found.shared = plan.shared
     return found
 
 

@@ -59,7 +59,7 @@ class _Looking(Retracing):
     def __init__(self, script: Script, paths: Iterable[str]) -> None:
         super().__init__(script, "strict")
         self.states: list[dict[str, str]] = []  # after each record
-        self._paths = paths
+        self._paths = sorted(paths)
         self._cells: dict[str, Cell] = {}
 
     @override

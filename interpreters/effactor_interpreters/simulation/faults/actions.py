@@ -1,33 +1,39 @@
-"""Carry out a fault between two steps: pause, partition, or lose and reorder messages."""
+"""Carry out a fault: pause, partition, lose and reorder messages, crash and restart an actor.
+
+An actor that is restarted has lost its state and its messages, and keeps its ref.
+"""
 
 from __future__ import annotations
 
 from copy import copy as duplicated
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from effactor.errors import AskLost
+from effactor.errors import ActorStopped, AskLost
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.lifecycle.instance import crash, host_of
+from effactor_interpreters.runtime.lifecycle.revival import Bystanders, can_revive, revive
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.messages.system_messages import START, SystemMessage
+from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, stopped_error
 from effactor_interpreters.simulation.events.events import (
     Delivery,
     Event,
     Return,
     Returning,
     Taking,
+    Unstashed,
 )
-from effactor_interpreters.simulation.faults.events import in_words
-from effactor_interpreters.simulation.faults.state import Cut
+from effactor_interpreters.simulation.faults.events import Cut, in_words
+from effactor_interpreters.simulation.footprints.footprint import process
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Iterator
 
     from typing_extensions import TypeIs
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.choices.script import RecordedFault
     from effactor_interpreters.simulation.events.events import Key
-    from effactor_interpreters.simulation.faults.injection import FaultInjector
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -108,23 +114,17 @@ def copy(world: SimulatedWorld, event: Delivery) -> Key:
     No sender waits for the reply to the copy.
     """
     key = (*event.key, "copy")
-    step, seq, item = -event.order[0], world.number(), _again(event.item)
+    place, item = (-event.order[0], world.number(), key), event.item
+    if type(item) is MessageEnvelope:
+        _ = item.id  # drawn now, so that the copy has the same
+        item = duplicated(item)
+        item.reply = None
     if type(event) is Taking:
-        item.place = (step, seq, key)
+        item.place = place
         world.run_step(lambda _: event.cell.accept(item))
     else:
-        made = Delivery(step, seq, key, event.source, event.cell, item, None, urgent=False)
-        world.under_way.send(made)
+        world.under_way.send(Delivery(place, event.source, event.cell, item, None))
     return key
-
-
-def _again(item: Any) -> Any:
-    if type(item) is not MessageEnvelope:
-        return item
-    _ = item.id  # drawn now, so that the copy has the same
-    made = duplicated(item)
-    made.reply = None
-    return made
 
 
 def next_in_line(event: Event) -> Delivery | None:
@@ -133,24 +133,14 @@ def next_in_line(event: Event) -> Delivery | None:
     Returns:
         The next of the same sender to the same receiver; None if there is none.
     """
+    behind: list[Delivery] = []
     if type(event) is Taking:
-        return _next_in_inbox(event)
-    if type(event) is not Delivery:
-        return None
-    line = event.line
-    if len(line) < 2 or line[0] is not event:  # noqa: PLR2004
-        return None
-    following = line[1]
-    return following if is_message(following) else None
-
-
-def _next_in_inbox(event: Taking) -> Taking | None:
-    cell: Any = event.cell
-    line = [each for each in cell.queue.inbox.candidates() if each.source == event.source]
-    if len(line) < 2 or line[0] is not event.item:  # noqa: PLR2004
-        return None
-    following = Taking(cell, line[1])
-    return following if is_message(following) else None
+        cell: Any = event.cell
+        line = [each for each in cell.queue.inbox.candidates() if each.source == event.source]
+        behind = [Taking(cell, each) for each in line[1:2] if line[0] is event.item]
+    elif type(event) is Delivery and event.line[0] is event:
+        behind = event.line[1:2]
+    return behind[0] if behind and is_message(behind[0]) else None
 
 
 def overtake(event: Delivery, following: Delivery) -> None:
@@ -163,81 +153,214 @@ def overtake(event: Delivery, following: Delivery) -> None:
     line[0], line[1] = line[1], line[0]
 
 
-def perform(
-    injector: FaultInjector, world: SimulatedWorld, fault: RecordedFault, about: Event | None
-) -> bool:
+def perform(world: SimulatedWorld, fault: RecordedFault, about: Event | None = None) -> bool:
     """Let a fault happen between two steps; return False if its actor or message is gone."""
-    state, path = injector.state, fault.target
-    if fault.kind in {"crash", "restart"}:
-        cell = world.cell_at(path)
-        if cell is None:
-            return False
-        if fault.kind == "crash":
-            world.crashes.cut(cell)
-        else:
-            state.forgetful[path] = None
-            world.crashes.restart(cell)
-        return True
-    if fault.kind in {"drop", "duplicate", "delay", "reorder"}:
-        return _on_message(injector, world, fault, about)
-    end: Callable[[], object]
-    if fault.kind in {"pause", "slow"}:
-        affected = state.paused if fault.kind == "pause" else state.slow
+    injector, kind, path = world.injector_made, fault.kind, fault.target
+    state = injector.state
+
+    def begin(end: Callable[[], object] = lambda: None) -> None:
+        world.note("fault", path, path, in_words(fault, about))
+        if fault.lasting >= 0:
+            what = "" if about is None else f" that delayed {about.describe()}"
+            world.fault_timer(world.nanoseconds + fault.lasting, end, f"end of the {kind}{what}")
+
+    message = about if about is not None and is_message(about) else None
+    if kind in {"crash", "restart"} and (cell := world.cell_at(path)) is not None:
+        (world.crashes.cut if kind == "crash" else world.crashes.restart)(cell)
+    elif kind in {"pause", "slow"}:
+        affected = state.paused if kind == "pause" else state.slow
         affected[path] = None
-        end = lambda: affected.pop(path, None)  # noqa: E731
-    elif fault.kind == "partition":
+        begin(lambda: affected.pop(path, None))
+    elif kind == "partition":
         number = max(state.cuts, default=0) + 1
         state.cuts[number] = Cut.read(fault.detail)
-        end = lambda: state.cuts.pop(number, None)  # noqa: E731
-    elif fault.kind == "clock":
+        begin(lambda: state.cuts.pop(number, None))
+    elif kind == "clock":
         skew, drift = map(float, fault.detail.split(" "))
         world.clocks.change(path, lambda c, now: c.worsen(now, round(skew * SECOND), drift))
-        end = _nothing
+        begin()
+    elif kind == "drop" and message is not None:
+        begin()
+        lose(world, message)
+    elif kind == "delay" and message is not None:
+        state.held[key := message.key] = message
+        begin(lambda: state.held.pop(key, None))
+    # Not of a reply: that settles its ask once, and no other message follows it.
+    elif kind == "duplicate" and isinstance(message, Delivery) and has_room(message):
+        begin()
+        injector.copies |= {copy(world, message), message.key}
+    elif kind == "reorder" and isinstance(message, Delivery) and (behind := next_in_line(message)):
+        begin()
+        overtake(message, behind)
     else:
-        return False  # the others happen within a step
-    _begin(world, fault, about, end)
+        return False  # the other kinds happen within a step
     return True
 
 
-def _on_message(
-    injector: FaultInjector, world: SimulatedWorld, fault: RecordedFault, about: Event | None
-) -> bool:
-    if about is None or not is_message(about):
-        return False
-    if fault.kind == "drop":
-        _begin(world, fault, about, _nothing)
-        lose(world, about)
+_ASKS: Final = 100
+"""Asks that are kept before those that are over are dropped for the first time."""
+
+
+class Crashes:
+    """Crashes actors and starts them again; knows which have crashed, and which asks fail by that.
+
+    Attributes:
+        crashed: Actors that have crashed and not come back, by path.
+        restarted: Paths of those that have come back without their memory.
+        parked: Drivers of crashed actors.
+        cut_midway: Those that have crashed in the midst of this step.
+    """
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self.crashed: dict[str, Cell] = {}
+        self.restarted: set[str] = set()
+        self.parked: list[Any] = []
+        self.cut_midway: list[Cell] = []
+        self._world = world
+        self._handling: list[Delivery] = []  # asks that are being handled, and some that are over
+        self._most = _ASKS
+
+    # ------------------------------------------------------------ asks that a crash would end
+
+    def handles(self, ask: Delivery) -> None:
+        """Learn that an actor begins to handle an ask."""
+        asks = self._handling
+        asks.append(ask)
+        if len(asks) > self._most:
+            asks[:] = [each for each in asks if not each.reply.is_over]
+            self._most = _ASKS + 2 * len(asks)
+
+    def handles_anew(self, cell: Cell, events: list[Unstashed]) -> None:
+        """Learn that asks are under way again: they were stashed, and will be handled later."""
+        again = {id(event.reply) for event in events}
+        self._handling = [
+            a for a in self._handling if a.cell is not cell or id(a.reply) not in again
+        ]
+
+    def is_starting(self, cell: Cell) -> bool:
+        """Tell whether somebody waits for an actor's start, often the scenario, and would fail."""
+        return cell.starting or any(
+            ask.cell is cell and ask.subject is START and not ask.reply.done()
+            for ask in self._handling
+        )
+
+    # ------------------------------------------------------------ crash and restart
+
+    def cut(self, cell: Cell) -> None:
+        """Crash an actor: no `finally` and no hook runs, and the asks that it handles fail."""
+        world, path = self._world, cell.ref.path
+        if host_of(cell) is None:  # a virtual actor is never down: a message starts it
+            self.crashed[path] = cell
+        if cell.state not in {IDLE, STOPPED}:
+            self.cut_midway.append(cell)
+        world.note("crash", path, path, None)
+        family = _family(cell)
+        if world.footprints is not None:
+            for each in family:
+                world.footprints.write(process(each.front.ref.path))
+        in_hand = [envelope for each in family for envelope in _in_hand(each)]
+        links = [getattr(each.actor, "__effactor_link__", None) for each in family]
+        self.parked += crash(cell)
+        for link in filter(None, links):
+            link.kill()
+        for held in in_hand:
+            if held.reply is not None:
+                _end_ask(held.reply, held.cell, held.message)
+        # The asks that were being handled get no reply from the actor any more.
+        for event in self._handling[:]:
+            envelope, reply = event.envelope, event.reply
+            # A worker of a pool, perhaps, to which the pool has handed the message.
+            handler = event.cell if envelope is None else envelope.handled_by.front
+            if STOPPED in {event.cell.state, handler.state}:
+                _end_ask(reply, handler if handler.state == STOPPED else event.cell, event.subject)
+        self._handling[:] = [each for each in self._handling if each.cell.state != STOPPED]
+
+    def step_is_over(self) -> None:
+        """Let go of the drivers of actors that crashed in the midst of it."""
+        while self.cut_midway:
+            # Its handler had its first step, and no driver of its own before that ended.
+            cut = self.cut_midway.pop()
+            if cut.driver is not None:
+                self.parked.append(cut.driver)
+                cut.driver = None
+
+    def restart(self, cell: Cell) -> None:
+        """Crash an actor, and start it again.
+
+        Args:
+            cell: The actor; one that has crashed just starts.
+        """
+        world, path = self._world, cell.ref.path
+        bystanders, is_virtual = None, host_of(cell) is not None
+        if cell.state != STOPPED:
+            bystanders = None if is_virtual else Bystanders(cell)
+            self.cut(cell)
+        self.crashed.pop(path, None)
+        self.restarted.add(path)
+        for event in world.under_way.lose_mail(cell):
+            cell.refuse(item_of(event.item, event.reply))
+        if is_virtual or world.cell_at(path) is not None:
+            return  # its next message starts it, or another actor has its name by now
+        world.note("fault", path, path, "restarts")
+        try:
+            made = revive(cell)
+        except Exception:
+            cell.system.log.exception("%s could not be restarted", cell.full_path)
+            return
+        if bystanders is not None:
+            bystanders.give(made)
+        world.under_way.redirect(cell, made)  # the runtime's own items: only mail is lost
+        if made.starting:
+            place = world.steps, world.number(), world.numbered((path, "starts anew"))
+            world.under_way.send(Delivery(place, path, made, START, _NoReply()), first=True)
+
+    def heal_core(self, paths: Iterable[str]) -> None:
+        """End the faults of some actors, which reach each other again, and let no fault begin.
+
+        Args:
+            paths: Of the core, which must make progress from now on.
+        """
+        world = self._world
+        injector = world.injector_made
+        injector.over = True
+        core = list(paths)
+        injector.state.heal(core)
+        for path in [path for path in core if path in injector.state.clocks]:
+            world.clocks.change(path, lambda clock, now: clock.set(now, 0, 0.0))
+        world.note("fault", "/faults", "/faults", f"healed {', '.join(core)}")
+        for path in core:
+            cell = self.crashed.get(path)
+            if cell is not None and can_revive(cell):
+                self.restart(cell)
+
+
+def _end_ask(reply: Any, crashed: Cell, message: Any) -> None:
+    if not reply.done():
+        why = stopped_error(crashed, message)
+        reply.set_exception(ActorStopped(why.target, message, why.reason, delivered=True))
+
+
+def _family(cell: Cell) -> list[Cell]:
+    """List an actor, its children, and theirs."""
+    return [cell, *(each for child in cell.children.values() for each in _family(child))]
+
+
+def _in_hand(cell: Cell) -> Iterator[MessageEnvelope]:
+    """List the envelopes that an actor's router handles.
+
+    A router takes some by itself while its actor waits for a restart, without any event.
+    """
+    router = cell.leads
+    for routee in () if router is None else router.routees:
+        cold_state = routee.cold_state_made
+        if cold_state is not None and cold_state.envelope is not None:
+            yield cold_state.envelope
+
+
+class _NoReply:
+    """The reply object of a restart: no sender waits for it."""
+
+    is_over = True
+
+    def done(self) -> bool:
         return True
-    if fault.kind == "delay":
-        held, key = injector.state.held, about.key
-        held[key] = about
-        _begin(world, fault, about, lambda: held.pop(key, None))
-        return True
-    if not isinstance(about, Delivery):
-        return False  # a reply settles its ask once, and no other message follows it
-    if fault.kind == "duplicate":
-        if not has_room(about):
-            return False
-        _begin(world, fault, about, _nothing)
-        injector.copies |= {copy(world, about), about.key}
-        return True
-    following = next_in_line(about)
-    if following is None:
-        return False
-    _begin(world, fault, about, _nothing)
-    overtake(about, following)
-    return True
-
-
-def _begin(
-    world: SimulatedWorld, fault: RecordedFault, about: Event | None, end: Callable[[], object]
-) -> None:
-    world.note("fault", fault.target, fault.target, in_words(fault, about))
-    if fault.lasting >= 0:
-        what = "" if about is None else f" that delayed {about.describe()}"
-        what = f"end of the {fault.kind}{what}"
-        world.fault_timer(world.nanoseconds + fault.lasting, end, what)
-
-
-def _nothing() -> None:
-    """There is nothing to end."""

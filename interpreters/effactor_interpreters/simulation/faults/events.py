@@ -1,4 +1,4 @@
-"""Faults as events that a chooser can take, and their random choice.
+"""Faults as events that a chooser can take, their random choice, and those that last.
 
 A partition can part a few actors in few ways, and all are offered. The ways double with each
 further actor, so of more actors some ways are drawn: random ones are halves more or less, which is
@@ -12,21 +12,150 @@ from those of the schedule, which stays the same as without faults.
 from __future__ import annotations
 
 import random
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind
-from effactor_interpreters.simulation.events.events import Event, Key, short
-from effactor_interpreters.simulation.faults.state import Cut
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind, Recorded
+from effactor_interpreters.runtime.messages.system_messages import START
+from effactor_interpreters.simulation.events.events import Delivery, Event, Key, Return, short
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from effactor.traces._record import Kind as RecordKind
+    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.simulation.choices.script import Chooser, RecordedFault
     from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.world.actor_clocks import LocalClock
+
+
+@dataclass(frozen=True, slots=True)
+class Cut:
+    """A partition: who cannot reach whom.
+
+    Attributes:
+        sides: Groups of paths; `*` stands for all that are named in no group.
+        one_way: Whether later groups reach earlier ones all the same.
+        healed: Paths of actors that reach each other all the same.
+    """
+
+    sides: tuple[frozenset[str], ...]
+    one_way: bool
+    healed: frozenset[str] = frozenset()
+
+    @classmethod
+    def read(cls, detail: str) -> Cut:
+        """Read what `sides_of` wrote."""
+        one_way = f" {ONE_WAY} " in detail
+        sides = detail.split(f" {ONE_WAY if one_way else BOTH_WAYS} ")
+        return cls(tuple(frozenset(side.split(" ")) for side in sides), one_way)
+
+    def cuts(self, source: str, target: str) -> bool:
+        """Tell whether messages from one path to another have to wait."""
+        if source in self.healed and target in self.healed:
+            return False
+        own, other = self._side(source), self._side(target)
+        if own is None or other is None or own == other:
+            return False
+        return not self.one_way or own < other
+
+    def minority(self) -> frozenset[str]:
+        """List whom it cuts off: all that are named, but for the largest side.
+
+        Of sides of the same size none is the largest. `*` is larger than any.
+        """
+        sizes = [float("inf") if "*" in side else len(side) for side in self.sides]
+        largest = max(sizes)
+        kept = sizes.index(largest) if sizes.count(largest) == 1 else -1
+        return frozenset(
+            path for n, side in enumerate(self.sides) if n != kept for path in side if path != "*"
+        )
+
+    def _side(self, path: str) -> int | None:
+        """Find the side of an actor: its own, or that of the actor it is a child of."""
+        while path:
+            for number, side in enumerate(self.sides):
+                if path in side:
+                    return number
+            path = path.rpartition("/")[0]
+        return next((n for n, side in enumerate(self.sides) if "*" in side), None)
+
+
+class FaultState:
+    """What is wrong at the moment.
+
+    Attributes:
+        paused: Paths of actors that do nothing.
+        slow: Paths of those whose messages come last.
+        cuts: Who cannot reach whom, by number.
+        held: Messages that are held up, by identity.
+        clocks: By path, those that are wrong, or have been.
+    """
+
+    def __init__(self, *, in_order: bool = True) -> None:
+        self._in_order = in_order
+        self.paused: dict[str, None] = {}
+        self.slow: dict[str, None] = {}
+        self.cuts: dict[int, Cut] = {}
+        self.held: dict[Key, Event] = {}
+        self.clocks: dict[str, LocalClock] = {}
+
+    def sift(self, ready: list[Event]) -> tuple[list[Event], list[Event]]:
+        """Leave out what cannot happen now."""
+        if self.paused or self.cuts or self.held:
+            ready = [event for event in ready if not self.keeps_back(event)]
+        if not self.slow:
+            return ready, []
+        late = [event for event in ready if event.target in self.slow]
+        return [event for event in ready if event.target not in self.slow], late
+
+    def keeps_back(self, event: Event) -> bool:
+        """Tell whether something that is wrong keeps an event from happening."""
+        if event.target in self.paused:
+            return True
+        if not isinstance(event, Delivery | Return):
+            return False
+        if event.key in self.held:
+            return True
+        if not self.cuts or event.subject is START:
+            return False  # an actor is started from its own side
+        source, target = event.source, event.target
+        return any(cut.cuts(source, target) for cut in self.cuts.values())
+
+    @property
+    def holds_envelopes(self) -> Callable[[MessageEnvelope], bool] | None:
+        """A function that tells whether a fault holds up an envelope; None if none is held up."""
+        return self._holds if self.held or self.cuts else None
+
+    def _holds(self, envelope: MessageEnvelope) -> bool:
+        source, target = envelope.source, envelope.cell.ref.path
+        if any(cut.cuts(source, target) for cut in self.cuts.values()):
+            return True
+        if envelope.place is None:
+            return False
+        _, number, key = envelope.place
+        if key in self.held:
+            return True
+        return self._in_order and any(
+            (held.source, held.target) == (source, target) and held.order[1] < number
+            for held in self.held.values()
+        )
+
+    def down(self) -> set[str]:
+        """List the paths of the actors that pause, or are not on the largest side of a cut."""
+        return {*self.paused, *(path for cut in self.cuts.values() for path in cut.minority())}
+
+    def heal(self, core: list[str]) -> None:
+        """End what is wrong with some actors, and between them."""
+        for path in core:
+            self.paused.pop(path, None)
+            self.slow.pop(path, None)
+        self.held.clear()
+        healed = frozenset(core)
+        self.cuts = {number: replace(cut, healed=healed) for number, cut in self.cuts.items()}
 
 
 FEW: Final = 4
@@ -49,12 +178,8 @@ def splits(
     for way in chosen:
         one = " ".join(path for n, path in enumerate(actors) if way >> n & 1)
         other = " ".join(path for n, path in enumerate(actors) if not way >> n & 1)
-        for detail in (
-            f"{one} {BOTH_WAYS} {other}",
-            f"{one} {ONE_WAY} {other}",
-            f"{other} {ONE_WAY} {one}",
-        ):
-            cut = Cut.read(detail)
+        for sides in ((one, BOTH_WAYS, other), (one, ONE_WAY, other), (other, ONE_WAY, one)):
+            cut = Cut.read(detail := " ".join(sides))
             held = tuple(each.key for each in messages if cut.cuts(each.source, each.target))
             if held:
                 yield detail, held
@@ -82,7 +207,7 @@ class FaultEvent(Event):
 
     def __init__(self, fault: RecordedFault, about: Event | None = None) -> None:
         key = ("fault", fault.kind, fault.target, fault.message, fault.place, fault.at)
-        super().__init__(0, 0, (*key, fault.detail), fault.target, fault.target, fault)
+        super().__init__((0, 0), (*key, fault.detail), fault.target, fault.target, fault)
         self.fault: RecordedFault = fault
         self.about: Event | None = about
 
@@ -103,13 +228,23 @@ class Spared(Event):
 
     _kind = "fault"
 
-    def __init__(self, fault: RecordedFault) -> None:
-        key = ("spared", fault.kind, fault.target, fault.at)
-        super().__init__(0, 0, key, fault.target, fault.target, None)
-
     @override
     def describe(self) -> str:
         return "no fault happened"
+
+
+_WORDS: Final[dict[Recorded, str]] = {
+    "pause": "{who} paused",
+    "slow": "{who} became slow",
+    "drop": "{what} was lost",
+    "duplicate": "{what} was delivered twice",
+    "delay": "{what} was delayed",
+    "reorder": "{what} arrived after the next message",
+    "partition": "the network was partitioned: {fault.detail}",
+    "mailbox_full": "the mailbox of {who} was full",
+    "refuse": "connection {fault.at} to {fault.target} was refused",
+    "heal": "healed {fault.detail}",
+}
 
 
 def in_words(fault: RecordedFault, about: Event | None = None) -> str:
@@ -122,39 +257,21 @@ def in_words(fault: RecordedFault, about: Event | None = None) -> str:
             if fault.place in {"before effect", "after effect"}:
                 said += f" {fault.place.replace('effect', 'step')} {fault.at} of its programs"
             return said
-        case "pause":
-            return f"{who} paused"
-        case "slow":
-            return f"{who} became slow"
-        case "drop":
-            return f"{what} was lost"
-        case "duplicate":
-            return f"{what} was delivered twice"
-        case "delay":
-            return f"{what} was delayed"
-        case "reorder":
-            return f"{what} arrived after the next message"
-        case "partition":
-            return f"the network was partitioned: {fault.detail}"
         case "clock":
             skew, drift = fault.detail.split(" ")
             wrong = [f"wrong by {float(skew):g} s"] if float(skew) else []
             wrong += [f"too slow by {float(drift):.0%}"] if float(drift) else []
             return f"the clock of {who} was {' and '.join(wrong)}"
-        case "mailbox_full":
-            return f"the mailbox of {who} was full"
         case "external":
             how = OUTSIDE_CALLS.get(fault.detail, fault.detail)
             return f"call {fault.at} of {fault.target} {how}"
         case "reset":
             how = "in the middle of" if fault.detail else "before"
             return f"a connection to {fault.target} was reset {how} packet {fault.at}"
-        case "refuse":
-            return f"connection {fault.at} to {fault.target} was refused"
-        case "heal":
-            return f"healed {fault.detail}"
         case "buggify":
             return f"the site {quoted(fault.target)} was switched on at call {fault.at}"
+        case kind:
+            return _WORDS[kind].format(who=who, what=what, fault=fault)
 
 
 def _message(about: Any) -> str:
@@ -182,10 +299,8 @@ class Swarm:
     def __init__(self, chooser: Chooser, seed: str, kinds: Sequence[Kind]) -> None:
         self._chooser = chooser
         self.uniform: Callable[[], float] = random.Random(seed).random  # faults are no secrets
-        draw = self.uniform()
-        self._probability = (
-            0.0 if draw < _CALM else _LIKELIEST * 10 ** (-_DECADES * self.uniform() ** 2)
-        )
+        is_calm = self.uniform() < _CALM
+        self._probability = 0.0 if is_calm else _LIKELIEST * 10 ** (-_DECADES * self.uniform() ** 2)
         # Without any it would be a calm run, and there are enough of these.
         kept = [kind for kind in kinds if self.uniform() < 0.5]  # noqa: PLR2004 - in or out
         self._kinds: frozenset[str] = frozenset(kept or kinds)

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
 from effactor.faults._budget import Situation
-from effactor.faults._fault import BOTH_WAYS, ONE_WAY, OUTCOMES, Fault, Kind, Recorded
+from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Fault, Kind, Recorded
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.revival import can_revive
 from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, identity
+from effactor_interpreters.simulation.choices.script import Mode, Place, RecordedFault, identity
 from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing
 from effactor_interpreters.simulation.faults.actions import (
     capacity_of,
@@ -21,11 +22,18 @@ from effactor_interpreters.simulation.faults.actions import (
     next_in_line,
     perform,
 )
-from effactor_interpreters.simulation.faults.events import FEW, FaultEvent, Spared, in_words, splits
-from effactor_interpreters.simulation.faults.state import Cut, FaultState
+from effactor_interpreters.simulation.faults.events import (
+    FEW,
+    Cut,
+    FaultEvent,
+    FaultState,
+    Spared,
+    in_words,
+    splits,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.events.events import Key
@@ -65,10 +73,8 @@ class FaultInjector:
         self._world = world
         self._faults = faults
         self._mode = mode
-        self._free: set[Kind] = {"drop"} if conditions.lossy else set()
-        if conditions.duplicating:
-            self._free.add("duplicate")
-        self._permitted: set[Kind] = {*self._free, *(() if faults is None else faults.most)}
+        self._free = conditions.free
+        self._permitted = frozenset(conditions.chosen)
         self._left = 0 if faults is None else faults.budget
         self._counts: dict[Kind, int] = {}
         self.events: dict[str, int] = {}
@@ -78,30 +84,20 @@ class FaultInjector:
         self._next: Event | None = None
         self._offered: dict[Any, Any] = {}
         self.copies: set[Key] = set()  # the copies and their originals: none is copied again
-        self._script = [fault for fault in script if fault.place == "step"]
-        self._script_within: dict[tuple[Recorded, str, str, int], RecordedFault] = {
-            (fault.kind, fault.target, fault.place, fault.at): fault
-            for fault in script
-            if fault.place not in {"step", "time", "after event"}
-        }
         self._wrong_clocks: tuple[str, ...] = ()
         if faults is not None:
             skews = (f"{faults.skew!r} 0.0", f"{-faults.skew!r} 0.0")
             self._wrong_clocks = (*skews, f"0.0 {faults.drift!r}", f"0.0 {-faults.drift!r}")
-        self._times = [fault for fault in script if fault.place == "time"]
         plan = () if faults is None else faults.plan
         self.planned: tuple[Kind, ...] = tuple(fault.kind for fault in plan)
         self._plan: list[Fault] = [fault for fault in plan if fault.anchor.place == "before event"]
-        after = [
-            _taken(f, "after event", f.anchor.at) for f in plan if f.anchor.place == "after event"
-        ]
-        self._after = [fault for fault in script if fault.place == "after event"] + after
-        self._plan_within: dict[tuple[Kind, str, str, int], RecordedFault] = {
-            (f.kind, f.target, f.anchor.place, f.anchor.at): _taken(f, f.anchor.place, f.anchor.at)
-            for f in plan
-            if f.anchor.place in {"before effect", "after effect", "call"}
-        }
-        self._times += [_taken(f, "time", f.anchor.at) for f in plan if f.anchor.place == "time"]
+        fixed = [_taken(f, f.anchor.place, f.anchor.at) for f in plan if f not in self._plan]
+        self._script = [fault for fault in script if fault.place == "step"]
+        self._times = [fault for fault in (*script, *fixed) if fault.place == "time"]
+        self._after = [fault for fault in (*script, *fixed) if fault.place == "after event"]
+        within = [f for f in (*fixed, *script) if f.place not in {"step", "time", "after event"}]
+        self._within = {(f.kind, f.target, f.place, f.at): f for f in within}
+        self._counted = self._permitted | {fault.kind for fault in within}
         self._heals: tuple[str, ...] | None = None
         self._healing: VirtualTimer | None = None
         if faults is not None and faults.heal is not None:
@@ -109,12 +105,7 @@ class FaultInjector:
             at = round(faults.heal_after * SECOND)
             paths = " ".join(faults.heal)
             self._times.append(RecordedFault("heal", "", "time", at, detail=paths, planned=True))
-        self._within: frozenset[Recorded] = frozenset(
-            kind for kind, *_ in (*self._script_within, *self._plan_within)
-        )
 
-    def begin(self) -> None:
-        """Set the timers of faults that come at a time."""
         for fault in self._times:
             self.taken.append(fault)
             if fault.kind == "heal":
@@ -122,17 +113,17 @@ class FaultInjector:
                 what = "end of the fault phase"
                 self._healing = self._world.fault_timer(fault.at, self.heal_if_planned, what)
             else:
-                self._world.fault_timer(fault.at, partial(self._at_time, fault), "")
+                self._world.fault_timer(fault.at, partial(self._at_time, fault), "planned fault")
 
     def _at_time(self, fault: RecordedFault) -> None:
-        if perform(self, self._world, fault, None):
+        if perform(self._world, fault):
             self.count(fault.kind)
         else:
             self.misaligned.append(fault)
 
     def count(self, kind: Recorded) -> None:
         """Learn that a fault has happened."""
-        # Those two write the footprints of all that they touch: see `crashes`.
+        # Those two write the footprints of all that they touch: see `Crashes`.
         if kind not in {"crash", "restart"} and self._world.footprints is not None:
             self._world.footprints.is_partial = True
         self.injected[kind] = self.injected.get(kind, 0) + 1
@@ -165,21 +156,14 @@ class FaultInjector:
         if self._script and self._repeat(options):
             return True
         for number, fault in enumerate(self._plan):
-            anchor = fault.anchor
-            count = self.events.get(anchor.of, 0)
-            if count != anchor.at - 1:
+            anchor, is_of_message = fault.anchor, fault.kind in _OF_MESSAGES
+            if self.events.get(anchor.of, 0) != anchor.at - 1:
                 continue
             coming = [event for event in options if event.target == anchor.of]
-            if fault.kind in _OF_MESSAGES:
-                coming = [event for event in coming if is_message(event)]
-            if not coming:
+            about = next(filter(is_message, coming), None) if is_of_message else None
+            if not (about if is_of_message else coming):
                 continue
-            about = coming[0] if fault.kind in _OF_MESSAGES else None
-            taken = replace(
-                _taken(fault, "step", self._world.steps),
-                events=self.events.get(fault.target, 0),
-                message=0 if about is None else identity(about),
-            )
+            taken = replace(_taken(fault, "step", 0), message=identity(about) if about else 0)
             if self._take(taken, about):
                 del self._plan[number]
                 return True
@@ -192,7 +176,7 @@ class FaultInjector:
             return self._realign(options)
         while self._script and self._script[0].at <= steps:
             fault = self._script.pop(0)
-            about = _find(fault.message, options) if fault.message else None
+            about = _messages(options).get(fault.message) if fault.message else None
             fits = fault.at == steps and (about is not None or not fault.message)
             if self._mode == "strict" and fault.default:
                 fits = fits and identity(options[0]) == fault.default
@@ -206,14 +190,10 @@ class FaultInjector:
 
     def _realign(self, options: list[Event]) -> bool:
         # Once, and not for each fault: a lossy run has thousands.
-        messages = {identity(e): e for e in reversed(options) if not isinstance(e, Firing)}
+        messages = _messages(options)
         for number, fault in enumerate(self._script):
-            about = None
-            if fault.message:
-                about = messages.get(fault.message)
-                if about is None:
-                    continue
-            elif not self._is_time_for(fault, options[0]):
+            about = messages.get(fault.message) if fault.message else None
+            if not (about if fault.message else self._is_time_for(fault, options[0])):
                 continue
             del self._script[number]
             if self._take(fault, about):
@@ -235,20 +215,17 @@ class FaultInjector:
 
     def end(self) -> list[RecordedFault]:
         """List the faults of the script that never found their place."""
-        after = [fault for fault in self._after if not fault.planned]
-        return [*self.misaligned, *self._script, *self._script_within.values(), *after]
+        left = [fault for fault in (*self._within.values(), *self._after) if not fault.planned]
+        return [*self.misaligned, *self._script, *left]
 
     def _take(self, fault: RecordedFault, about: Event | None) -> bool:
         noted = len(self._world.records) + 1
         if fault.place == "step":
             # A script may be of another run: the token of this one must find it where it is now.
-            fault = replace(
-                fault,
-                at=self._world.steps,
-                events=self.events.get(fault.target, 0),
-                default=0 if fault.message or self._next is None else identity(self._next),
-            )
-        if not perform(self, self._world, fault, about):
+            events = self.events.get(fault.target, 0)
+            default = 0 if fault.message or self._next is None else identity(self._next)
+            fault = replace(fault, at=self._world.steps, events=events, default=default)
+        if not perform(self._world, fault, about):
             return False
         self._note(fault, noted, about)
         return True
@@ -262,8 +239,7 @@ class FaultInjector:
 
     def take(self, event: FaultEvent) -> None:
         """Let a fault happen that was chosen."""
-        kind = event.fault.kind
-        self._spend(kind)
+        self._spend(event.fault.kind)
         self._take(event.fault, event.about)
 
     def _spend(self, kind: Recorded) -> None:
@@ -281,16 +257,11 @@ class FaultInjector:
         """
         if self.over or not self._permitted or (self._left <= 0 and not self._free):
             return []
-        found: list[FaultEvent] = []
-        self._offer_actors(options, found)
         messages = [event for event in options if is_message(event)]
-        for kind in _OF_MESSAGES:
-            if self._may(kind):
-                for event in messages:
-                    self._offer_message(kind, event, found)
+        found = [*self._of_actors(options), *self._of_messages(messages)]
         if self._may("partition"):
-            self._offer_partitions(messages, found)
-        return found
+            found += self._partitions(messages)
+        return [fault for fault in found if self._recovers(fault.fault)]
 
     def _may(self, kind: Kind) -> bool:
         if kind not in self._permitted or self.over:
@@ -303,53 +274,44 @@ class FaultInjector:
         return most is None or self._counts.get(kind, 0) < most
 
     def _hits(self, kind: Kind, target: str) -> bool:
-        return kind in self._free or (
-            self._faults is not None and self._faults.permits(kind, target)
-        )
+        faults = self._faults
+        return kind in self._free or (faults is not None and faults.permits(kind, target))
 
-    def _lasts(self, kind: Kind) -> int:
-        if self._faults is None or kind not in _LASTING:
-            return -1
-        return round(self._faults.lasting * SECOND)
-
-    def _offer_actors(self, options: list[Event], found: list[FaultEvent]) -> None:
+    def _of_actors(self, options: list[Event]) -> Iterator[FaultEvent]:
         kinds: list[Kind] = [kind for kind in _OF_ACTORS if self._may(kind)]
         if not kinds:
             return
+        already = {"pause": self.state.paused, "slow": self.state.slow}
         for path in dict.fromkeys([*(event.target for event in options), self._last]):
             cell = self._world.cell_at(path)
             if cell is None or not can_revive(cell):
                 continue
             mail = sum(event.target == path for event in options)
             for kind in kinds:
-                if not self._hits(kind, path) or path in self._already_has(kind):
+                if not self._hits(kind, path) or path in already.get(kind, ()):
                     continue
                 if kind in {"crash", "restart"} and self._world.crashes.is_starting(cell):
                     continue
                 # The same again, as long as nothing happens to it, is no other fault.
                 if self._is_new((kind, path), (self.events.get(path, 0), mail)):
-                    self._offer(found, kind, path)
+                    yield self._offer(kind, path)
 
-    def _already_has(self, kind: Kind) -> dict[str, None]:
-        return {"pause": self.state.paused, "slow": self.state.slow}.get(kind, {})
+    def _of_messages(self, messages: Sequence[Event]) -> Iterator[FaultEvent]:
+        for kind, event in product(filter(self._may, _OF_MESSAGES), messages):
+            if not (self._hits(kind, event.target) or self._hits(kind, event.source)):
+                continue
+            if kind == "duplicate" and (event.key in self.copies or not has_room(event)):
+                continue
+            if kind == "reorder" and next_in_line(event) is None:
+                continue
+            if self._is_new((kind, event.key), True):  # noqa: FBT003 - a mark
+                yield self._offer(kind, event.target, about=event)
 
-    def _offer_message(self, kind: Kind, event: Event, found: list[FaultEvent]) -> None:
-        if not (self._hits(kind, event.target) or self._hits(kind, event.source)):
-            return
-        if kind == "duplicate" and (event.key in self.copies or not has_room(event)):
-            return
-        if kind == "reorder" and next_in_line(event) is None:
-            return
-        if self._is_new((kind, event.key), True):  # noqa: FBT003 - a mark
-            self._offer(found, kind, event.target, about=event)
-
-    def _offer_partitions(self, messages: Sequence[Event], found: list[FaultEvent]) -> None:
+    def _partitions(self, messages: Sequence[Event]) -> Iterator[FaultEvent]:
         ends = dict.fromkeys(path for event in messages for path in (event.source, event.target))
         for path in ends:
             cell = self._world.cell_at(path)
-            if cell is None or not self._hits("partition", path):
-                continue
-            if path in self.state.down():
+            if cell is None or not self._hits("partition", path) or path in self.state.down():
                 continue
             about = tuple(e.key for e in messages if path in (e.source, e.target))
             if not self._is_new(("partition", path), about):
@@ -360,14 +322,14 @@ class FaultInjector:
             if any(event.target == path for event in messages):
                 sides.append(f"* {ONE_WAY} {path}")
             for detail in sides:
-                self._offer(found, "partition", path, detail=detail)
+                yield self._offer("partition", path, detail=detail)
         actors = [path for path in self._world.roots() if self._hits("partition", path)]
         seed = f"{self._world.seed}:sides:{self._world.steps}"
         for detail, held in splits(actors, messages, seed):
             self.drew = self.drew or len(actors) > FEW
             if self._is_new(("partition", detail), held):
                 target = min(Cut.read(detail).minority())
-                self._offer(found, "partition", target, detail=detail)
+                yield self._offer("partition", target, detail=detail)
 
     def _is_new(self, what: Any, situation: Any) -> bool:
         if self._offered.get(what) == situation:
@@ -376,48 +338,33 @@ class FaultInjector:
         return True
 
     def _offer(
-        self,
-        found: list[FaultEvent],
-        kind: Kind,
-        target: str,
-        about: Event | None = None,
-        detail: str = "",
-    ) -> None:
-        lasting, message = self._lasts(kind), 0 if about is None else identity(about)
-        hit = Cut.read(detail).minority() if kind == "partition" else frozenset((target,))
-        if not self._recovers(kind, target, lasting, hit):
-            return
-        steps, events = self._world.steps, self.events.get(target, 0)
-        taken = RecordedFault(kind, target, "step", steps, events, message, detail, lasting)
-        found.append(FaultEvent(taken, about))
+        self, kind: Kind, path: str, about: Event | None = None, detail: str = ""
+    ) -> FaultEvent:
+        faults, message = self._faults, 0 if about is None else identity(about)
+        lasting = -1 if faults is None or kind not in _LASTING else round(faults.lasting * SECOND)
+        steps, events = self._world.steps, self.events.get(path, 0)
+        taken = RecordedFault(kind, path, "step", steps, events, message, detail, lasting)
+        return FaultEvent(taken, about)
 
-    def _recovers(
-        self, kind: Kind, target: str, lasting: int, hit: frozenset[str] = frozenset()
-    ) -> bool:
+    def _recovers(self, fault: RecordedFault) -> bool:
         recoverable = None if self._faults is None else self._faults.recoverable
-        if recoverable is None:
+        kind, target, crashes = fault.kind, fault.target, self._world.crashes
+        if recoverable is None or kind == "heal":
             return True
-        down = {*self._world.crashes.crashed, *self.state.down()}
-        forgetful = {*self.state.forgetful, *self._world.crashes.crashed}
+        down = frozenset((*crashes.crashed, *self.state.down()))
+        forgetful = frozenset((*crashes.restarted, *crashes.crashed))
         if kind in {"crash", "pause", "partition"}:
-            down |= hit or {target}
+            down |= Cut.read(fault.detail).minority() if kind == "partition" else {target}
         if kind in {"crash", "restart"}:
-            forgetful.add(target)
-        seconds: float | None = 0.0
-        if kind == "crash":
-            seconds = None
-        elif kind in _LASTING:
-            seconds = None if lasting < 0 else lasting / SECOND
-        situation = Situation(
-            kind, target, seconds, frozenset(down), frozenset(forgetful), len(self.taken)
-        )
-        return bool(recoverable(situation))
+            forgetful |= {target}
+        seconds = None if kind == "crash" else max(0, fault.lasting) / SECOND
+        return bool(recoverable(Situation(kind, target, seconds, down, forgetful, len(self.taken))))
 
     # ------------------------------------------------------------ within a step
 
     def counts(self, kind: Kind) -> bool:
         """Tell whether a kind of fault may happen within a step."""
-        return kind in self._permitted or kind in self._within
+        return kind in self._counted
 
     def call(self, kind: Kind, target: str, outcomes: Sequence[str]) -> str | None:
         """Decide what goes wrong with a call.
@@ -425,14 +372,15 @@ class FaultInjector:
         Returns:
             One of *outcomes*, or what a plan or script says; None if all goes well.
         """
+        if kind not in self._counted:
+            return None
         number = self._calls[kind, target] = self._calls.get((kind, target), 0) + 1
         return self._within_step(kind, target, "call", number, outcomes)
 
     def _within_step(
         self, kind: Kind, target: str, place: Any, number: int, outcomes: Sequence[str]
     ) -> str | None:
-        key = (kind, target, place, number)
-        fault = self._script_within.pop(key, None) or self._plan_within.pop(key, None)
+        fault = self._within.pop((kind, target, place, number), None)
         if fault is None and self._may(kind) and self._hits(kind, target):
             fault = self._draw(kind, target, place, number, outcomes)
         if fault is None:
@@ -443,24 +391,19 @@ class FaultInjector:
     def _draw(
         self, kind: Kind, target: str, place: Any, number: int, outcomes: Sequence[str]
     ) -> RecordedFault | None:
-        if not self._recovers(kind, target, -1):
-            return None
         events = self.events.get(target, 0)
-        faults = [
-            FaultEvent(RecordedFault(kind, target, place, number, events, 0, outcome))
-            for outcome in outcomes
-        ]
-        index = self._world.tape.fault(Spared(faults[0].fault), faults)
+        fault = RecordedFault(kind, target, place, number, events)
+        if not self._recovers(fault):
+            return None
+        faults = [FaultEvent(replace(fault, detail=outcome)) for outcome in outcomes]
+        spared = Spared((0, 0), ("spared", kind, target, number), target, target, None)
+        index = self._world.tape.fault(spared, faults)
         if index is None:
             return None
         self._spend(kind)
         return faults[index].fault
 
-    def outside(self, name: str) -> str | None:
-        """Decide what goes wrong with a call of a function that `sim.answer` replaces."""
-        return self.call("external", name, OUTCOMES) if self.counts("external") else None
-
-    def effect(self, cell: Cell) -> Callable[[str], bool]:
+    def effect(self, cell: Cell) -> Callable[[Place], bool]:
         """Count an effect of an actor's program.
 
         Returns:
@@ -470,25 +413,16 @@ class FaultInjector:
         path = cell.ref.path
         number = self._effects[path] = self._effects.get(path, 0) + 1
 
-        def strikes(place: str) -> bool:
+        def strikes(place: Place) -> bool:
             if cell.state == STOPPED or not can_revive(cell):
                 return False
             for kind in ("crash", "restart"):
-                if not self.counts(kind):
-                    continue
                 # Before the next effect is the same as after this one: its own memory is lost.
-                key = (kind, path, place, number)
-                said = key in self._script_within or key in self._plan_within
-                if place == "before effect" and not said:
-                    continue
-                if self._within_step(kind, path, place, number, ("",)) is None:
-                    continue
-                if kind == "crash":
-                    self._world.crashes.cut(cell)
-                else:
-                    self.state.forgetful[path] = None
-                    self._world.crashes.restart(cell)
-                return True
+                may = place == "after effect" or (kind, path, place, number) in self._within
+                if may and self._within_step(kind, path, place, number, ("",)) is not None:
+                    crashes = self._world.crashes
+                    (crashes.cut if kind == "crash" else crashes.restart)(cell)
+                    return True
             return False
 
         return strikes
@@ -499,12 +433,8 @@ class FaultInjector:
         Returns:
             The clock; None if it has always been right.
         """
-        if self.counts("clock") and path != SCENARIO:
-            detail = self.call("clock", path, self._wrong_clocks)
-            if detail is not None:
-                perform(
-                    self, self._world, RecordedFault("clock", path, "call", 0, detail=detail), None
-                )
+        if path != SCENARIO and (detail := self.call("clock", path, self._wrong_clocks)):
+            perform(self._world, RecordedFault("clock", path, "call", 0, detail=detail))
         return self.state.clocks.get(path)
 
     def finds_full(self, cell: Cell) -> bool:
@@ -512,15 +442,10 @@ class FaultInjector:
         path = cell.ref.path
         faults = self._faults
         anywhere = faults is not None and faults.actors.get("mailbox_full", ()) is None
-        planned = ("mailbox_full", path) in {key[:2] for key in self._plan_within}
+        planned = ("mailbox_full", path) in {key[:2] for key in self._within}
         if anywhere and not planned and capacity_of(cell) is None:
             return False  # it has room for all: no sender expects anything else
         return self.call("mailbox_full", path, ("full",)) is not None
-
-    def revived(self, path: str) -> int:
-        """Count how often an actor has come back."""
-        number = self._calls["revived", path] = self._calls.get(("revived", path), 0) + 1
-        return number
 
     # ------------------------------------------------------------ the end of the fault phase
 
@@ -535,12 +460,12 @@ class FaultInjector:
         return True
 
 
-def _find(message: int, options: list[Event]) -> Event | None:
-    return next((e for e in options if not isinstance(e, Firing) and identity(e) == message), None)
-
-
 def _taken(fault: Fault, place: Any, at: int) -> RecordedFault:
     lasting = -1 if fault.lasting is None else round(fault.lasting * SECOND)
-    return RecordedFault(
-        fault.kind, fault.target, place, at, 0, 0, fault.detail, lasting, planned=True
-    )
+    kind, target, detail = fault.kind, fault.target, fault.detail
+    return RecordedFault(kind, target, place, at, 0, 0, detail, lasting, planned=True)
+
+
+def _messages(options: list[Event]) -> dict[int, Event]:
+    """Return the events that are no timers by their identities; of two equal ones the first."""
+    return {identity(event): event for event in reversed(options) if not isinstance(event, Firing)}

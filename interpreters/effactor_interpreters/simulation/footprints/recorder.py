@@ -38,8 +38,8 @@ from effactor_interpreters.simulation.footprints.footprint import (
     has_room,
     on_behalf_of,
     process,
+    untracked,
 )
-from effactor_interpreters.simulation.footprints.tracked import untracked
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -57,18 +57,6 @@ _LINKS: Final = 50
 
 def _target(event: Event) -> str:
     return event.cell.front.ref.path if isinstance(event, Delivery) else event.target
-
-
-def _first(event: Event, now: int) -> Footprint:
-    """Say what an event touches whatever comes of it."""
-    footprint = Footprint((process(_target(event)), ("event", event.key)))
-    if type(event) is Firing:
-        footprint.sets_clock = event.timer.when >= now
-        if not footprint.sets_clock:  # it comes late, and finds the time that it is
-            footprint.reads.add(CLOCK)
-    elif isinstance(event, Taking):
-        footprint.takes(event.cell)
-    return footprint
 
 
 class Footprints:
@@ -123,7 +111,7 @@ class Footprints:
     def detach(self) -> None:
         """Watch no longer: what happens from now on is not recorded."""
         if self._world.footprints is self:
-            self._close()
+            self.complete()
             self._current = Footprint()
             self._world.footprints = None
 
@@ -131,7 +119,7 @@ class Footprints:
 
     def begin(self, event: Event, options: Sequence[Event]) -> None:
         """Learn that a step begins."""
-        self._close()
+        self.complete()
         step = self._step(event, self._segment, tuple(option.key for option in options))
         self._current = step.footprint
         if type(event) is Firing or step.cause in self._timed:
@@ -159,7 +147,7 @@ class Footprints:
         led = self._causes.get(key, -1), self._admitted.get(key, -1)
         return max(0 if index < 0 else self.steps[index].ahead for index in led)
 
-    def _close(self) -> None:
+    def complete(self) -> None:
         """Complete the footprint of the step that has ended."""
         self._watch_system()
         footprint = self._current
@@ -172,9 +160,7 @@ class Footprints:
             if cell is not None:
                 self._look_for_shared(path, cell.actor)
         for shared in self._ordered:
-            if shared[0] == SHARED and any(
-                process(path) in footprint.writes for path in shared[2:]
-            ):
+            if shared[0] == SHARED and not footprint.writes.isdisjoint(map(process, shared[2:])):
                 footprint.writes.add(shared)
         for system in self._world.systems:
             for run in system.runs:
@@ -206,11 +192,11 @@ class Footprints:
                     self._forget_timer(event)
                 elif type(event) is Taking:
                     footprint.takes(event.cell)
-                self._miss(event, len(self.steps))
+                self._miss(event)
             elif isinstance(event, Delivery) and type(event.reply) is Returning:
                 self._asks.setdefault(event.reply, key)
         for reply, key in list(self._asks.items()):
-            if reply.is_settled:
+            if reply.asked.done():
                 # Perhaps by a timeout: earlier, that would have taken the ask back.
                 footprint.writes.add(("event", key))
                 self._settled[reply] = self._asks.pop(reply)
@@ -254,11 +240,11 @@ class Footprints:
         cell = self._world.cell_at(target)
         return target if cell is not None and cell.state == IDLE else ""
 
-    def _miss(self, event: Event, before: int) -> None:
+    def _miss(self, event: Event) -> None:
         segment = self.steps[-1].segment if self.steps else 0
         step = self._step(event, segment, ())
         step.footprint.reads.add(LOOK)
-        self.missed.append((before, step))
+        self.missed.append((len(self.steps), step))
 
     def _late(self, reply: Returning) -> Step:
         """Make up the reply that would have come if the sender of the ask had not given up."""
@@ -274,27 +260,22 @@ class Footprints:
 
     def _step(self, event: Event, segment: int, enabled: tuple[Key, ...]) -> Step:
         target, cause = _target(event), self._causes.get(event.key, -1)
-        footprint = _first(event, self._world.nanoseconds)
+        footprint = Footprint((process(target), ("event", event.key)))  # whatever comes of it
+        if type(event) is Firing:
+            footprint.sets_clock = event.timer.when >= self._world.nanoseconds
+            if not footprint.sets_clock:  # it comes late, and finds the time that it is
+                footprint.reads.add(CLOCK)
+        elif isinstance(event, Taking):
+            footprint.takes(event.cell)
         if self._world.conditions.max_delay < math.inf:
             (footprint.writes if type(event) is Firing else footprint.reads).add(QUIET)
         cell = self._world.cell_at(target)
-        return Step(
-            event.key,
-            target,
-            footprint,
-            cause,
-            segment,
-            self._obstacles(event, footprint, cause),
-            enabled,
-            since=self._since.get(event.key, segment),
-            needs_idle=isinstance(event, Delivery) and not event.urgent,
-            was_idle=cell is not None and cell.state == IDLE,
-        )
-
-    def complete(self) -> Footprint:
-        """Return what the step that has ended touched."""
-        self._close()
-        return self._current
+        obstacles = self._obstacles(event, footprint, cause)
+        step = Step(event.key, target, footprint, cause, segment, obstacles, enabled)
+        step.since = self._since.get(event.key, segment)
+        step.needs_idle = isinstance(event, Delivery) and not event.urgent
+        step.was_idle = cell is not None and cell.state == IDLE
+        return step
 
     def _obstacles(self, event: Event, footprint: Footprint, cause: int) -> tuple[Object, ...]:
         if type(event) is not Firing:
@@ -321,9 +302,9 @@ class Footprints:
 
     def finish(self) -> None:
         """Learn that the run has ended."""
-        self._close()
+        self.complete()
         for event in self._pending.values():
-            self._miss(event, len(self.steps))
+            self._miss(event)
 
     def go_on(self, runs: Sequence[str]) -> None:
         """Learn that the scenario goes on because programs have ended.
@@ -333,21 +314,20 @@ class Footprints:
         """
         if not runs:
             return
-        self._close()
+        self.complete()
         footprint = self._current = Footprint((process(SCENARIO),))
         ended = tuple(process(path) for path in runs)
         footprint.reads.update(ended)
         index, segment = len(self.steps), self._segment
         key = (SCENARIO, "goes on", index)
-        step = Step(
-            key, SCENARIO, footprint, index - 1, segment, ended, since=segment, is_chosen=False
-        )
+        step = Step(key, SCENARIO, footprint, index - 1, segment, ended, since=segment)
+        step.is_chosen = False
         step.ahead = self.steps[-1].ahead if self.steps else 0
         self.steps.append(step)
 
     def barrier(self) -> None:
         """Learn that the scenario goes on after all is quiet: nothing races across this."""
-        self._close()
+        self.complete()
         self._current = Footprint()  # what the scenario looks at now belongs to no step
         self._segment += 1
 
@@ -418,11 +398,8 @@ class Footprints:
         """
         self._judges_by_part = bool(reads)
         written = self._current.writes
-        if (
-            not reads
-            or any(process(path) in written for path in reads)
-            or not self._ordered.isdisjoint(written)  # it may look at these, too
-        ):
+        # It may look at the lists of the whole system, too.
+        if not reads or not written.isdisjoint((*map(process, reads), *self._ordered)):
             written.add(("always", name))
 
     def begin_judging(self) -> None:

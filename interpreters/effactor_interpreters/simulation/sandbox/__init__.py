@@ -2,6 +2,6 @@
 
 Belongs here: patches of the standard library, the event loop for `async def` handlers, calls that
 would block the simulation.
-Does not belong here: what `free_call` does (that is in `world.free_calls`); the clocks of single
+Does not belong here: what `free_call` does (that is in `world.outside`); the clocks of single
 actors, and the random numbers behind the patches (they are in `world`).
 """

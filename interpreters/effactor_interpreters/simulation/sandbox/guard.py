@@ -27,22 +27,22 @@ import sys
 import threading
 import warnings
 from collections import Counter
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dis import opmap, opname
 from functools import partial
-from itertools import islice
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
-from effactor.errors import Deadlock, EscapedEffect
+from effactor.errors import EscapedEffect
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.places import frames_of, is_machinery, is_users, line_of
 from effactor_interpreters.fibers.signals import OWN_FOLDERS
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox import blocking, clocks, entropy, sets
+from effactor_interpreters.simulation.sandbox import virtual
 from effactor_interpreters.simulation.sandbox.patches import (
     Patches,
+    StableSet,
     current_world,
     enter,
     latest_world,
@@ -51,7 +51,7 @@ from effactor_interpreters.simulation.sandbox.patches import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator, Sequence
+    from collections.abc import Callable, Generator, Sequence
     from types import FrameType
 
     from effactor_interpreters.fibers.fiber import Fiber
@@ -131,14 +131,16 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
     return error
 
 
-def stuck(awaited: str) -> Deadlock:
-    """Make the error for a call that would block the simulation for ever, and note it likewise."""
-    world = latest_world()
-    who = "somebody" if world is None else world.sender()
-    error = Deadlock((f"{who} waits at {call_site()} {awaited}",), cycle=False)
-    if world is not None:
-        world.escaped = world.escaped or error
-    return error
+def _switch(loop: Any, task: Any = None) -> tuple[Any, Any]:
+    """Make a loop the running one, with a task of it; return the two that were."""
+    outer = asyncio._get_running_loop()  # noqa: SLF001
+    running = None if outer is None else current_tasks.get(outer)
+    if running is not None:
+        del current_tasks[outer]  # from Python 3.14, no other loop could run a task beside it
+    asyncio._set_running_loop(loop)  # noqa: SLF001
+    if task is not None:
+        current_tasks[loop] = task
+    return outer, running
 
 
 class Inside:
@@ -151,8 +153,6 @@ class Inside:
     A class, because each of thousands of runs enters one: `contextmanager` takes longer.
     """
 
-    __slots__ = ("_around", "_hooks", "_loop", "_owner", "_task", "_world")
-
     def __init__(self, world: SimulatedWorld) -> None:
         self._world = world
 
@@ -161,26 +161,18 @@ class Inside:
         world = self._world
         self._around = None if latest_world() is None else random.getstate()
         self._owner = enter(world)
-        entropy.forget()
-        sets.added.clear()
-        entropy.seed_module(world.seed)
+        virtual.begin_run(world.seed)
         # Another loop may run already: then a task of it simulates.
-        self._loop = outer = asyncio._get_running_loop()  # noqa: SLF001
-        self._task = None if outer is None else current_tasks.get(outer)
-        if self._task is not None:
-            del current_tasks[outer]
-        asyncio._set_running_loop(world.loop())  # noqa: SLF001
+        self._outer = _switch(world.loop())
         self._hooks = sys.get_asyncgen_hooks()
         sys.set_asyncgen_hooks(None, world.loop().clean_up)
 
     def __exit__(self, *_error: object) -> None:
         """Put back what was there before."""
         sys.set_asyncgen_hooks(*self._hooks)
-        asyncio._set_running_loop(self._loop)  # noqa: SLF001
-        if self._task is not None:
-            current_tasks[self._loop] = self._task
+        _switch(*self._outer)
         world = self._world
-        world.chance.drawn_from_module = entropy.module_was_drawn(world.seed)
+        world.chance.drawn_from_module = virtual.module_was_drawn(world.seed)
         if self._around is not None:
             random.setstate(self._around)
         leave(self._owner)
@@ -260,24 +252,15 @@ def guarded() -> Generator[None]:
 
     A campaign in another thread waits for this one to end.
     """
-    with _campaigns:
-        yield from _guarded()
-
-
-def _guarded() -> Generator[None]:
-    if _installed:
+    with _campaigns, ExitStack() as undo:
+        if not _installed:
+            patches = Patches()
+            undo.callback(patches.undo)
+            _install(patches)
+            _installed.append(patches)
+            undo.callback(_installed.pop)
+            undo.callback(random.setstate, random.getstate())
         yield
-        return
-    patches = Patches()
-    _install(patches)
-    _installed.append(patches)
-    state = random.getstate()
-    try:
-        yield
-    finally:
-        random.setstate(state)
-        _installed.pop()
-        patches.undo()
 
 
 def _install(patches: Patches) -> None:
@@ -286,13 +269,11 @@ def _install(patches: Patches) -> None:
 
     stand_in(patches)
     patches.put(Program, "__del__", _finalizer())
-    clocks.install(patches)
+    virtual.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
     bound = sys.modules["asyncio.mixins"]._LoopBoundMixin  # noqa: SLF001
     patches.put(bound, "_get_loop", _unbound(bound._get_loop))  # noqa: SLF001
-    entropy.install(patches)
-    patches.put(sys.modules["_weakrefset"], "set", sets.StableSet)
-    blocking.install(patches)
+    patches.put(sys.modules["_weakrefset"], "set", StableSet)
     network.install(patches)
 
     def refuse(owner: Any, name: str, call: str = "", advice: str = "") -> None:
@@ -328,19 +309,13 @@ def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
     """Call outside of the simulation what only the first run calls, such as a module's code."""
     if current_world() is None:
         return real(*args, **kwargs)
-    loop, state = asyncio._get_running_loop(), random.getstate()  # noqa: SLF001
-    task = None if loop is None else current_tasks.get(loop)
-    if task is not None:
-        del current_tasks[loop]  # from Python 3.14, no other loop could run a task beside it
+    outer, state = _switch(None), random.getstate()
     with moved_to(None):
-        asyncio._set_running_loop(None)  # noqa: SLF001
         random.seed()
         try:
             result = real(*args, **kwargs)
         finally:
-            asyncio._set_running_loop(loop)  # noqa: SLF001
-            if task is not None:
-                current_tasks[loop] = task
+            _switch(*outer)
             random.setstate(state)
         patches.put_names(_keeps_its_names)
     return result
@@ -371,15 +346,12 @@ def in_program(fiber: Fiber | None) -> str:
     Returns:
         The same; empty if they are not inside of each other.
     """
-    names = list(islice(_programs(fiber), _DEEP))
-    return _in_words(names) if len(names) == _DEEP else ""
-
-
-def _programs(fiber: Fiber | None) -> Iterator[str]:
+    names: list[str] = []
     frames: Any = None if fiber is None else fiber.frames
-    while frames is not None:
+    while frames is not None and len(names) < _DEEP:
         _, payload, frames = frames
-        yield getattr(payload, "__qualname__", "")
+        names.append(getattr(payload, "__qualname__", ""))
+    return _in_words(names) if len(names) == _DEEP else ""
 
 
 def _in_words(names: Sequence[str]) -> str:

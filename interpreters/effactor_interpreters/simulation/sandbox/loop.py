@@ -44,7 +44,7 @@ from asyncio import Future, Task
 from collections import deque
 from contextlib import suppress
 from functools import partial
-from importlib import import_module
+from itertools import count
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple
 from weakref import ref
@@ -65,7 +65,7 @@ from effactor_interpreters.simulation.sandbox.network import NetworkLoop
 from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+    from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterator
     from contextvars import Context
 
     from effactor_interpreters.simulation.sandbox.patches import Patches
@@ -80,9 +80,7 @@ _CALLBACKS_PER_STEP: Final = 100_000
 _AWAITS_IN_FINALLY: Final = 100
 _TIMERS_PER_NANOSECOND: Final = 20
 
-_OF_ASYNCIO: Final = tuple(
-    module.__file__ for module in (asyncio.tasks, asyncio.taskgroups, asyncio.futures)
-)
+_OF_ASYNCIO: Final = (asyncio.tasks.__file__, asyncio.taskgroups.__file__, asyncio.futures.__file__)
 """Where asyncio has the callbacks by which one future settles another."""
 
 _END_OF_SLEEP: Final[Any] = getattr(asyncio.futures, "_set_result_unless_cancelled")  # noqa: B009
@@ -131,15 +129,26 @@ class Callback(asyncio.Handle):
             if inner and inner.tb_frame.f_code.co_filename.startswith(OWN_FOLDERS):
                 raise
             message = f"Exception in callback {getattr(function, '__qualname__', function)}()"
-            self._loop.call_exception_handler(
-                {"message": message, "exception": error, "handle": self}
-            )
+            context = {"message": message, "exception": error, "handle": self}
+            self._loop.call_exception_handler(context)
 
 
 class TimerCallback(Callback, asyncio.TimerHandle):
     """A callback that waits for its time."""
 
     timer: VirtualTimer | None = None
+
+
+def _number(future: Any) -> int:
+    # Not in `__init__`: asyncio registers a task, in a set, before that has ended.
+    try:
+        number: int = future.effactor_number
+    except AttributeError:
+        loop = future._loop  # noqa: SLF001
+        if not isinstance(loop, SimulatedLoop):
+            return object.__hash__(future)
+        number = future.effactor_number = next(loop.numbers)
+    return number
 
 
 class SimulatedFuture(Future[T], metaclass=ABCMeta):
@@ -149,9 +158,7 @@ class SimulatedFuture(Future[T], metaclass=ABCMeta):
     order of the set.
     """
 
-    @override
-    def __hash__(self) -> int:
-        return _number(self)
+    __hash__ = _number
 
     @classmethod
     @override
@@ -184,9 +191,7 @@ class SimulatedTask(Task[T], metaclass=ABCMeta):
                 self.effactor_maker = ""
         super().__init__(coro, loop=loop, name=name, **options)
 
-    @override
-    def __hash__(self) -> int:
-        return _number(self)
+    __hash__ = _number
 
     @classmethod
     @override
@@ -197,18 +202,6 @@ class SimulatedTask(Task[T], metaclass=ABCMeta):
 # Their `repr` begins with it.
 Callback.__name__, TimerCallback.__name__ = "Handle", "TimerHandle"
 SimulatedFuture.__name__, SimulatedTask.__name__ = "Future", "Task"
-
-
-def _number(future: Any) -> int:
-    # Not in `__init__`: asyncio registers a task, in a set, before that has ended.
-    try:
-        number: int = future.effactor_number
-    except AttributeError:
-        loop = future._loop  # noqa: SLF001
-        if not isinstance(loop, SimulatedLoop):
-            return object.__hash__(future)
-        number = future.effactor_number = loop.next_number()
-    return number
 
 
 def _is_pending(task: Any) -> bool:
@@ -233,31 +226,8 @@ def _end(task: Any) -> None:
             return
 
 
-class _OrderedSet(dict[Any, None]):
-    """As much of a set as anyio uses for the scopes within a cancel scope."""
-
-    add, remove = dict[Any, None].setdefault, dict[Any, None].pop
-
-    def discard(self, item: Any) -> None:
-        self.pop(item, None)
-
-
-def _order_cancel_scopes(patches: Patches, anyio: Any) -> None:
-    """Let anyio cancel nested scopes in the order of their entry, not in that of addresses."""
-
-    def init(_world: SimulatedWorld, scope: Any, /, *args: Any, **kwargs: Any) -> None:
-        real(scope, *args, **kwargs)
-        scope._child_scopes = _OrderedSet()  # noqa: SLF001
-
-    kind = import_module("._backends._asyncio", anyio.__name__).CancelScope
-    real = kind.__init__
-    patches.put_inside(kind, "__init__", init)
-
-
 def stand_in(patches: Patches) -> None:
     """Let all tasks and futures hash by a number, also those of constructors and of subclasses."""
-    with suppress(KeyError, ImportError, AttributeError):  # not imported, or an unknown release
-        _order_cancel_scopes(patches, sys.modules["anyio"])
     kinds: list[Any] = [*Future.__subclasses__(), *Task.__subclasses__()]
     for kind in kinds:
         if kind is not Task and kind.__hash__ is object.__hash__:
@@ -297,6 +267,8 @@ class SimulatedLoop(NetworkLoop):
     Attributes:
         ready: Callbacks that run within this step, in order.
         future_type: What it makes futures of.
+        numbers: For the futures that are put into a set.
+        effactor_world: The world, for systems that are made in a scenario.
     """
 
     # What the inherited methods read. asyncio's `__init__` would take as long as a step.
@@ -312,6 +284,7 @@ class SimulatedLoop(NetworkLoop):
 
     def __init__(self, world: SimulatedWorld) -> None:
         self._world: SimulatedWorld = world
+        self.effactor_world: SimulatedWorld = world
         self._exact = world.conditions.order == "asyncio"
         self.ready: deque[Callback] = deque()
         self.future_type: type[asyncio.Future[Any]] = SimulatedFuture
@@ -321,18 +294,13 @@ class SimulatedLoop(NetworkLoop):
         self._names: dict[str, int] = {}  # how many tasks have each
         self._of_libraries: dict[str, str] = {}  # by path, see `_look_for_user`
         self._closed = False
-        self._numbers = 0
+        self.numbers: Iterator[int] = count(1)
 
     @override
     def __del__(self) -> None:
         """Do not warn, as asyncio does of a loop that was not closed: it holds no resource."""
 
     # ------------------------------------------------------------ the world's side
-
-    @property
-    def effactor_world(self) -> SimulatedWorld:
-        """The world, for systems that are made in a scenario."""
-        return self._world
 
     @property
     def has_callbacks(self) -> bool:
@@ -348,11 +316,8 @@ class SimulatedLoop(NetworkLoop):
     @property
     def is_lent(self) -> bool:
         """Whether the caller may run this loop: it was lent, and no task or thread of it calls."""
-        return (
-            bool(self._runner)
-            and not current_tasks.get(self)
-            and self._world.threads.outbox is None
-        )
+        is_inside = current_tasks.get(self) or self._world.threads.outbox is not None
+        return bool(self._runner) and not is_inside
 
     def run_ready(self) -> None:
         """Run callbacks in order until only tasks and handlers are ready."""
@@ -384,11 +349,6 @@ class SimulatedLoop(NetworkLoop):
         """List the tasks that have not ended, in the order in which they were made."""
         tasks = [found() for found in self._tasks]
         return [task for task in tasks if task is not None and _is_pending(task)]
-
-    def next_number(self) -> int:
-        """Number the next future that is put into a set."""
-        self._numbers += 1
-        return self._numbers
 
     def died(self) -> list[tuple[str, BaseException]]:
         """List the tasks and callbacks whose errors nobody received, in words, with the errors."""

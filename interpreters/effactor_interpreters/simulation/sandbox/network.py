@@ -58,9 +58,7 @@ class NetworkLoop(asyncio.SelectorEventLoop):
 
     async def _create_server_getaddrinfo(self, *args: Any, **kwargs: Any) -> list[Any]:
         real: Any = super()
-        return [
-            _AddressInfo(each) for each in await real._create_server_getaddrinfo(*args, **kwargs)
-        ]
+        return list(map(_AddressInfo, await real._create_server_getaddrinfo(*args, **kwargs)))
 
 
 class _AddressInfo(tuple[Any, ...]):

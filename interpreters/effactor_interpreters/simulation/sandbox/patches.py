@@ -5,6 +5,17 @@ patch of `time.time` does not reach. So these names are looked for, in the modul
 user and of what the user has installed, and replaced too. A copy that is no global of a
 module (a default argument, a class attribute, a closure) stays what it is: the audit of
 `explore` finds out if that matters.
+
+Libraries keep connections, jobs and cancel scopes in sets, and close or cancel them in a loop. That
+order depends on addresses, so two runs of a schedule would differ, and no user could mend it. So
+during a campaign the name `set` stands for `StableSet` in installed modules that import asyncio
+or anyio, and in `weakref.WeakSet`. Its order is one that a real set can have too.
+
+Rejected:
+
+* Hashing objects by a number: one that outlives the campaign would be lost in its dicts.
+* All modules: those that inspect types, such as pydantic, ask whether something `is set`.
+* Only a remark about the difference: a failure could be neither shrunk nor replayed.
 """
 
 from __future__ import annotations
@@ -12,16 +23,93 @@ from __future__ import annotations
 import sys
 import threading
 from contextlib import contextmanager
+from functools import cache
+from itertools import count
+from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
-from effactor_interpreters.simulation.sandbox import sets
+from typing_extensions import override
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Container, Generator, Iterator
 
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+added: Final[dict[int, int]] = {}
+"""When each object was last added in this run, by its address. One for all, so copies agree."""
+
+_numbers: Final = count(1)
+
+
+class StandIn(type):
+    """Lets a class stand for its base class in every comparison but `is`."""
+
+    @override
+    def __instancecheck__(cls, instance: object) -> bool:
+        return type.__instancecheck__(_real(cls), instance)
+
+    @override
+    def __subclasscheck__(cls, subclass: type) -> bool:
+        return type.__subclasscheck__(_real(cls), subclass)
+
+    @override
+    def __eq__(cls, other: object) -> bool:
+        return other is cls or other is _real(cls)
+
+    @override
+    def __hash__(cls) -> int:
+        return object.__hash__(_real(cls))
+
+    @override
+    def __repr__(cls) -> str:
+        return type.__repr__(_real(cls))
+
+
+def _real(cls: type) -> Any:
+    """Return the class that *cls* stands for; a user's subclass stands for itself."""
+    return cls if any(isinstance(base, StandIn) for base in cls.__bases__) else cls.__base__
+
+
+class StableSet(set[Any], metaclass=StandIn):
+    """A set that yields objects in the order of `add`, and numbers and texts as any set does."""
+
+    __class_getitem__: Any = set.__class_getitem__  # an annotation names the real class
+
+    @override
+    def add(self, item: Any, /) -> None:
+        if not isinstance(item, int | str) and item not in self:
+            added[id(item)] = next(_numbers)
+        super().add(item)
+
+    @override
+    def __iter__(self) -> Any:
+        ordered = sorted(super().__iter__(), key=lambda item: added.get(id(item), 0))
+        # The real iterator raises if the set changes meanwhile, which is a bug worth finding.
+        return (item for _, item in zip(super().__iter__(), ordered, strict=False))
+
+    @override
+    def copy(self) -> StableSet:
+        return StableSet(self)
+
+    @override
+    def pop(self) -> Any:
+        item = next(iter(self)) if self else super().pop()  # which raises
+        self.remove(item)
+        return item
+
+
+def is_wanted_in(module: dict[str, Any]) -> bool:
+    """Tell from the globals of a module whether it gets `StableSet`."""
+    is_async = "asyncio" in module or "anyio" in module
+    folders = Path(str(module.get("__file__"))).parents if is_async else ()
+    return module.get("set", StableSet) is StableSet and any(map(_has_packages, folders))
+
+
+@cache
+def _has_packages(folder: Path) -> bool:
+    return any(folder.glob("*.dist-info"))  # whatever its name is, as after `pip --target`
 
 
 # Innermost last, and the thread that runs them. A list and no context variable: the
@@ -46,6 +134,11 @@ def latest_world() -> SimulatedWorld | None:
     return _active[-1] if _active else None
 
 
+def is_suspended() -> bool:
+    """Tell whether the simulation goes on in no thread."""
+    return not _owner[0]
+
+
 def enter(world: SimulatedWorld) -> int:
     """Make a world the current one."""
     _active.append(world)
@@ -67,11 +160,6 @@ def moved_to(thread: int | None) -> Generator[None]:
         yield
     finally:
         _owner[0] = outer
-
-
-def is_suspended() -> bool:
-    """Tell whether the simulation goes on in no thread."""
-    return not _owner[0]
 
 
 class Patches:
@@ -119,7 +207,7 @@ class Patches:
                 if found is None and own:
                     found = self._classes.get(id(real))
                 if name == "set" and name not in space:
-                    self.put(module, name, sets.StableSet)
+                    self.put(module, name, StableSet)
                 elif found is not None:
                     self._saved.append((module, name, real, True))
                     setattr(module, name, found[1])
@@ -147,7 +235,7 @@ class _Holders:
         self._own: tuple[str, ...] = ()
 
     def __call__(
-        self, known: dict[int, tuple[Any, Any]], is_machinery: Callable[[str], bool]
+        self, known: Container[int], is_machinery: Callable[[str], bool]
     ) -> Iterator[tuple[ModuleType, tuple[str, ...]]]:
         """Go through them, with the names."""
         if len(sys.modules) != self._modules:
@@ -159,13 +247,10 @@ class _Holders:
             for name in self._own:
                 self._look(name, known, is_machinery)
         for each, _, names in list(self._found.values()):
-            module = each()
-            if names and module is not None:
+            if names and (module := each()) is not None:
                 yield module, names
 
-    def _look(
-        self, name: str, known: dict[int, tuple[Any, Any]], is_machinery: Callable[[str], bool]
-    ) -> None:
+    def _look(self, name: str, known: Container[int], is_machinery: Callable[[str], bool]) -> None:
         module = sys.modules.get(name)
         kind: type[Any] = type(module)  # what cffi puts there only claims to be a module
         if module is None or not issubclass(kind, ModuleType):
@@ -176,10 +261,9 @@ class _Holders:
         if before is not None and before[1] == len(space) and before[0]() is module:
             return
         file = space.get("__file__")
-        theirs = name == "__main__" if file is None else not is_machinery(str(file))
-        if theirs:
+        if name == "__main__" if file is None else not is_machinery(str(file)):
             names = tuple(n for n, v in space.items() if id(v) in known)
-            names += ("set",) if sets.is_wanted_in(space) else ()
+            names += ("set",) if is_wanted_in(space) else ()
             self._found[name] = ref(module), len(space), names
         else:
             self._found.pop(name, None)

@@ -163,7 +163,7 @@ class Network(SelectSelector):
     def fault(self, kind: Any, address: str, *outcomes: str) -> str | None:
         """Decide what goes wrong with a connection to *address*; None if all goes well."""
         world, injector = self.world, self.world.injector
-        if injector is None or not address or not injector.counts(kind):
+        if injector is None or not address:
             return None
         outcome = injector.call(kind, address, outcomes)
         if outcome is not None:

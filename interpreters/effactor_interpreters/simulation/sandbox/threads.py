@@ -6,8 +6,14 @@ The call begins in one event and ends in another. `time.sleep` moves the clock f
 alone: what it gives to the loop meanwhile, and its result, arrive in order, each at its time.
 
 Nothing else runs within a step, so a function cannot wait for anything. Such a wait is refused, as
-is a wait of the loop's thread while a call is not over. `blocking` sees most waits. One in C, or a
+is a wait of the loop's thread while a call is not over. `_install_waits` sees most. One in C, or a
 loop that spins, shows only in that the function does not return.
+
+What would end a wait for a lock, event or queue of `threading` needs the same thread and never
+runs:
+that is a deadlock, live as well, and raised at once. A wait with a timeout moves the clock.
+Only threads that were started before the simulation may end a wait, and only one for something
+that was not made in it.
 
 Rejected:
 
@@ -21,25 +27,170 @@ Rejected:
 # pyright: reportPrivateUsage=false
 
 from __future__ import annotations
+from effactor_interpreters.fibers.places import line_of
 
+import queue
 import sys
+import threading
+import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from queue import SimpleQueue
 from socket import getaddrinfo, getnameinfo
-from threading import Event, Thread
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
+from weakref import ref
 
-from effactor.errors import EscapedEffect
+from typing_extensions import override
+
+from effactor.errors import Deadlock, EscapedEffect
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.sandbox import blocking, guard, patches
+from effactor_interpreters.simulation.sandbox import guard
+from effactor_interpreters.simulation.sandbox.patches import (
+    Patches,
+    current_world,
+    is_suspended,
+    moved_to,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+_make_lock = threading.Lock
+_RealLock: Final = type(_make_lock())
+
+PATIENCE: Final = 5.0
+"""Seconds of real time that a campaign waits at most for other threads, for each condition."""
+
+_MOMENT: Final = 1e-9
+"""The minimum number of seconds that pass, so that a wait for the rest of a timeout ends."""
+
+
+class _LikeLock(type):
+    """Lets a class stand for the real one where locks are recognised."""
+
+    @override
+    def __instancecheck__(cls, instance: object) -> bool:
+        return isinstance(instance, _RealLock) or super().__instancecheck__(instance)
+
+
+class _Chosen(property):
+    """A method that its getter chooses. `ExitStack` calls it through the class."""
+
+    def __call__(self, lock: Any, *args: Any) -> Any:
+        return self.__get__(lock)(*args)
+
+
+class Lock(metaclass=_LikeLock):
+    """What `threading.Lock` makes in a simulation: a lock that knows if that holds it."""
+
+    __slots__ = ("_is_ours", "_lock")
+
+    def __new__(cls) -> Any:
+        """Make a real one for others."""
+        return _make_lock() if current_world() is None else super().__new__(cls)
+
+    def __init__(self) -> None:
+        self._lock = _make_lock()
+        self._is_ours = False
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:  # noqa: FBT001, FBT002
+        """Take it, as `threading.Lock` does."""
+        taken = self._lock.acquire(blocking=False)
+        if not taken and blocking:
+            world = current_world()
+            if world is not None and timeout != 0:
+                world.threads.check_wait("threading.Lock.acquire")
+            if world is None or not self._is_ours:
+                taken = self._lock.acquire(blocking, timeout)
+            elif timeout < 0:
+                advice = "use asyncio.Lock to hold a lock while other tasks run"
+                raise _stuck(world, "a threading.Lock that this thread already holds", advice)
+            else:
+                world.skip(timeout)
+        if taken:
+            self._is_ours = current_world() is not None
+        return taken
+
+    def release(self) -> None:
+        """Give it back."""
+        self._lock.release()
+
+    def locked(self) -> bool:
+        """Tell whether somebody holds it."""
+        return self._lock.locked()
+
+    # The real methods where possible: in ours, an exception of a signal would leave it locked.
+    @_Chosen
+    def __enter__(self) -> Any:
+        """What takes it."""
+        if self._lock.locked():
+            return self.acquire
+        self._is_ours = current_world() is not None
+        return self._lock.acquire
+
+    @_Chosen
+    def __exit__(self) -> Any:  # noqa: PLE0302, PYI036 - the getter of the method
+        """What gives it back."""
+        return self._lock.__exit__
+
+
+def _install_waits(patches: Patches) -> None:
+    """Let waits that can never end say so, where a simulation runs.
+
+    Args:
+        patches: Remembers what was there; the clocks of `time` have been replaced already.
+    """
+    real, make = threading.Condition.wait, threading.Condition.__init__
+    waited: dict[Any, float] = {}  # in vain, for what other threads may know
+
+    def made(self: Any, lock: Any = None) -> None:
+        make(self, lock)
+        world = current_world()
+        if world is not None:
+            self.effactor_world = ref(world)
+
+    def wait(self: Any, timeout: float | None = None) -> bool:
+        world = current_world()
+        if world is None or not self._is_owned():
+            return real(self, timeout)
+        # Each flush in a notebook waits for the thread that sends the output, which needs no help.
+        if sys._getframe(2).f_globals.get("__name__") == "ipykernel.iostream":  # pyright: ignore[reportPrivateUsage]
+            return True
+        if timeout is None or timeout > 0:
+            world.threads.check_wait("a wait for an Event, Queue, Future or the like")
+        of = getattr(self, "effactor_world", None)
+        if threading.active_count() > 1 and (of is None or of() is not world):
+            left = PATIENCE - waited.get(self, 0.0)
+            patience = left if timeout is None else max(0.0, min(timeout, left))
+            if real(self, patience):
+                waited.pop(self, None)
+                return True
+            waited[self] = waited.get(self, 0.0) + patience
+        if timeout is None:
+            advice = "use the same class of asyncio instead"
+            raise _stuck(world, "another thread, but there is none", advice)
+        world.skip(max(timeout, _MOMENT))
+        return False
+
+    patches.put(threading, "Lock", Lock)
+    patches.put(threading.Condition, "__init__", made)
+    patches.put(threading.Condition, "wait", wait)
+    # They have names of their own for the clock by which they wait for the rest of a timeout.
+    for module, name in ((threading, "_time"), (queue, "time")):
+        if hasattr(module, name):
+            patches.put(module, name, time.monotonic)
+
+
+def _stuck(world: SimulatedWorld, awaited: str, advice: str) -> Deadlock:
+    """Make the error for a call that would block the simulation for ever, and note it."""
+    waits = f"{world.sender()} waits at {guard.call_site()} for {awaited} ({advice})"
+    error = Deadlock((waits,), cycle=False)
+    world.escaped = world.escaped or error
+    return error
+
 
 _DOUBTFUL: Final = 5
 """So many sleeps may be polling that gave up: if the run fails, that may be the reason."""
@@ -71,7 +222,7 @@ class Threads:
         self.outbox: list[tuple[int, Callable[[], object]]] | None = None
         self.calls: dict[Any, dict[Iterator[str | float], Callable[[], None]]] = {}
         self.doubt: EscapedEffect | None = None
-        self._workers: dict[Any, tuple[Thread, SimpleQueue[Any]]] = {}
+        self._workers: dict[Any, tuple[threading.Thread, queue.SimpleQueue[Any]]] = {}
         self._futures: dict[Future[Any], Any] = {}  # of calls that have not begun: their pool
         self._ready: set[Any] = set()  # pools whose initializer has run
         self._sleeps = 0
@@ -161,24 +312,27 @@ class Threads:
 
     def _run(self, pool: Any, job: Callable[[], object]) -> None:
         """Run a job in the real thread of its pool, and wait for it."""
-        with patches.moved_to(None):
-            done = Event()
+        with moved_to(None):
+            done = threading.Event()
             if pool not in self._workers:
-                jobs = SimpleQueue[Any]()
+                jobs = queue.SimpleQueue[Any]()
                 name = f"{getattr(pool, '_thread_name_prefix', pool)}_0"
-                self._workers[pool] = Thread(None, _work, name, (jobs,), daemon=True), jobs
+                self._workers[pool] = (
+                    threading.Thread(None, _work, name, (jobs,), daemon=True),
+                    jobs,
+                )
                 self._workers[pool][0].start()
         thread, jobs = self._workers[pool]
-        with patches.moved_to(thread.ident):
+        with moved_to(thread.ident):
             jobs.put((job, done))
-            left = blocking.PATIENCE
+            left = PATIENCE
             while not done.wait(_LOOK):
-                left -= 0 if patches.is_suspended() else _LOOK  # an import may take longer
+                left -= 0 if is_suspended() else _LOOK  # an import may take longer
                 frame = sys._current_frames()[thread.ident or 0]
                 if left < 0 or (frame.f_code, frame.f_lineno) in _blocked_at:
                     _blocked_at.add((frame.f_code, frame.f_lineno))
-                    call = f"a function that blocks its thread for {blocking.PATIENCE:g} s"
-                    raise EscapedEffect(call, guard.line_of(frame), guard.WAITS)
+                    call = f"a function that blocks its thread for {PATIENCE:g} s"
+                    raise EscapedEffect(call, line_of(frame), guard.WAITS)
 
     def end(self) -> None:
         """End the real threads."""
@@ -194,30 +348,32 @@ def _initialize(pool: Any) -> None:
         pool._initializer(*pool._initargs)
 
 
-def _work(jobs: SimpleQueue[Any]) -> None:
+def _work(jobs: queue.SimpleQueue[Any]) -> None:
     for job, done in iter(jobs.get, None):
         job()
         done.set()
 
 
-def install(patched: patches.Patches) -> None:
+def install(patches: Patches) -> None:
     """Let the simulation run the calls of thread pools, where one runs."""
-    submit, shutdown, start = ThreadPoolExecutor.submit, ThreadPoolExecutor.shutdown, Thread.start
+    submit, shutdown, start = (
+        ThreadPoolExecutor.submit,
+        ThreadPoolExecutor.shutdown,
+        threading.Thread.start,
+    )
 
-    def submits(pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
-        world = patches.current_world()
-        if world is None or pool._shutdown:
-            return submit(pool, function, *args, **kwargs)
-        return world.threads.submit(pool, partial(function, *args, **kwargs))
+    def submits(world: SimulatedWorld, pool: Any, work: Any, /, *args: Any, **kwargs: Any) -> Any:
+        if pool._shutdown:
+            return submit(pool, work, *args, **kwargs)
+        return world.threads.submit(pool, partial(work, *args, **kwargs))
 
     def shuts_down(pool: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: FBT001, FBT002
-        world = patches.current_world()
-        if world is not None:
+        if (world := current_world()) is not None:
             world.threads.shut_down(pool, wait=wait, cancel=cancel_futures)
         shutdown(pool, wait, cancel_futures=cancel_futures)
 
     def starts(worker: Any) -> None:
-        world = patches.current_world()
+        world = current_world()
         if world is None or not type(worker).__module__.startswith("anyio._backends."):
             return start(worker)
 
@@ -232,6 +388,7 @@ def install(patched: patches.Patches) -> None:
         worker.queue = SimpleNamespace(put_nowait=put, task_done=lambda: None)
         return None
 
-    patched.put(ThreadPoolExecutor, "submit", submits)
-    patched.put(ThreadPoolExecutor, "shutdown", shuts_down)
-    patched.put(Thread, "start", starts)
+    _install_waits(patches)
+    patches.put_inside(ThreadPoolExecutor, "submit", submits)
+    patches.put(ThreadPoolExecutor, "shutdown", shuts_down)
+    patches.put(threading.Thread, "start", starts)

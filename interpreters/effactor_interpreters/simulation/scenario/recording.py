@@ -81,7 +81,7 @@ class RecordedChoices:
     @property
     def deviating_steps(self) -> tuple[int, ...]:
         """The numbers of the events chosen against the default."""
-        return tuple(step for step, _, _ in self._world.options.deviations)
+        return tuple(each.step for each in self._world.options.deviations)
 
     @property
     def fault_steps(self) -> tuple[int, ...]:
@@ -92,7 +92,7 @@ class RecordedChoices:
     def program(self) -> int:
         """Fingerprint of the program, as far as its deviations and faults depend on it."""
         world = self._world
-        marks = [record for record, _, _ in world.options.deviations[-1:]]
+        marks = list(self.deviating_steps[-1:])
         faults = self.script.faults
         if faults:
             noted = enumerate(world.records, 1)
@@ -243,7 +243,8 @@ def operations_of(world: SimulatedWorld) -> dict[type[Any], Any]:
     Args:
         world: The world; it knows already which faults may happen.
     """
-    if not world.crashes_within_steps:
+    injector = world.injector
+    if injector is None or not (injector.counts("crash") or injector.counts("restart")):
         return _RECORDED  # the same for all: a run need not make them anew
     return _RECORDED | {cls: _risky(_RECORDED[cls], world) for cls in _RISKY & _RECORDED.keys()}
 

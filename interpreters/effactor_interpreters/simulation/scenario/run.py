@@ -19,13 +19,13 @@ from effactor_interpreters.simulation.choices.conditions import (
     JITTER,
     Conditions,
     TaskOrder,
-    conditions_of,
 )
 from effactor_interpreters.simulation.choices.script import Retracing, Tape, UniformRandom
 from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Delivery, Firing, Return
 from effactor_interpreters.simulation.faults.events import Swarm
-from effactor_interpreters.simulation.footprints.tracked import track
+from effactor_interpreters.simulation.faults.injection import FaultInjector
+from effactor_interpreters.simulation.footprints.footprint import track
 from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -147,7 +147,7 @@ class Run(Generic[A]):
         """Messages that arrived after a timer had fired, each with the number of its record."""
         return tuple(
             TraceRecord(step, late.kind, late.source, late.target, late.subject)
-            for step, event, late in self._world.options.deviations
+            for step, event, late, *_ in self._world.options.deviations
             if isinstance(event, Firing)
             and isinstance(late, Delivery | Return)
             and event.source in {late.source, late.target}
@@ -236,7 +236,7 @@ class Setup(NamedTuple):
         world.options.horizon = horizon
         repeated = () if script is None else script.faults
         if not self.conditions.is_calm or repeated:
-            world.expect_faults(repeated, mode)
+            world.injector = FaultInjector(world, repeated, mode)
         # In a copy, so that what a run does to context variables ends with it.
         return copy_context().run(run_in, world, self.scenario, self.max_steps)
 
@@ -383,16 +383,8 @@ def simulate(
     scenario = as_scenario("simulate", scenario)
     check_seed("simulate", seed)
     check_count("simulate", "max_steps", max_steps)
-    conditions = conditions_of(
-        "simulate",
-        faults,
-        delivery,
-        lossy=lossy,
-        duplicating=duplicating,
-        jitter=jitter,
-        order=order,
-        max_delay=max_delay,
-    )
+    given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
+    conditions = given.checked("simulate")
     with guarded():
         chooser = sampled(UniformRandom(f"{seed}:schedule"), conditions, str(seed))
         return Setup(scenario, seed, max_steps, conditions).run(chooser)

@@ -30,7 +30,7 @@ from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.runtime.scheduling.run import Run
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.simulation.faults.state import Cut, FaultState
+from effactor_interpreters.simulation.faults.events import Cut, FaultState
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
 from effactor_interpreters.simulation.scenario.oracles import Oracles
 from effactor_interpreters.simulation.scenario.recording import operations_of
@@ -453,7 +453,6 @@ class Simulation(Oracles, metaclass=_SimulationType):
                 f"sim.restart: {cell.full_path} cannot restart, because it has stopped, or is a "
                 "worker of a pool or an ephemeral child"
             )
-        self._faults.forgetful[ref.path] = None
         self._world.injector_made.count("restart")
         self._world.crashes.restart(cell)
 

@@ -30,15 +30,19 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
+from typing_extensions import override
+
 from effactor.errors import NonDeterminism
 from effactor_interpreters.simulation.events.events import Event, Firing, Key
 from effactor_interpreters.simulation.footprints.footprint import SHARED, Footprint, Object
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.strategies.races import HappensBefore, Planned, Race, Wakeup
-from effactor_interpreters.simulation.strategies.strategy import Observed, Proposal
+from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Sequence
+
+    from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 
 @dataclass(slots=True, eq=False)
@@ -85,11 +89,6 @@ class Node:
             self.is_cut = self.is_cut or self._first(wakeup, self.beyond) is not None
             del self.waiting[names]
         return False
-
-    def choose_any(self) -> None:
-        """Choose the default of what need not be left out."""
-        self.chosen = next((key for key in self.enabled if key not in self.asleep), ())
-        self.ahead = []
 
     def want(self, wakeup: Wakeup) -> None:
         """Learn of something that is to be tried, if it has not been."""
@@ -164,29 +163,24 @@ class Redundant(BaseException):
     """Raised to end a run that could only repeat what earlier ones have shown; no failure."""
 
 
+@dataclass(eq=False)
 class _Guided:
     """Chooses the events of one run: first those that the search wants to see, then any.
 
-    Args:
-        ahead: How many timers may fire early, each because of the one before.
-
     Attributes:
+        _ahead: How many timers may fire early, each because of the one before.
         footprints: What the steps touch.
         is_cut: Whether the run was not followed to where it would have led.
         is_redundant: Whether it ended because it could show nothing new.
     """
 
-    sees_all: bool = True
-
-    def __init__(
-        self, nodes: list[Node], order: HappensBefore, ahead: int, surveyed: frozenset[Object]
-    ) -> None:
-        self.footprints: Footprints = Footprints(surveyed)
-        self.is_cut: bool = False
-        self.is_redundant: bool = False
-        self._nodes = nodes
-        self._order = order
-        self._ahead = ahead
+    _nodes: list[Node]
+    _order: HappensBefore
+    _ahead: int
+    footprints: Footprints
+    is_cut: bool = False
+    is_redundant: bool = False
+    sees_all = True
 
     def __call__(self, _position: int, options: Sequence[Event]) -> int:
         """Follow the nodes that there are, and add one where they end."""
@@ -206,8 +200,8 @@ class _Guided:
             beyond = self._beyond(options)
             enabled = [key for key in keys if key not in beyond]
             node = self._node(enabled, beyond)
-            if not node.choose():
-                node.choose_any()
+            if not node.choose():  # the default of what need not be left out
+                node.chosen = next((key for key in enabled if key not in node.asleep), ())
             if not node.chosen:
                 self.is_redundant = True
                 self.is_cut = not beyond <= node.asleep.keys()
@@ -243,21 +237,11 @@ class _Guided:
         return Node(order, frozenset(ended), asleep, waiting, enabled, beyond)
 
 
-class PartialOrderReduction:
-    """The strategy `dpor`.
+class PartialOrderReduction(Strategy):
+    """The strategy `dpor`: it is exhausted when every order of conflicting steps has been tried."""
 
-    Attributes:
-        exhausted: Whether every order of conflicting steps has been tried.
-        shared: What actors share that is not tracked, in words: then nothing is exhausted.
-        floors: Empty: it promises nothing.
-    """
-
-    bound = None
-
-    def __init__(self, _seed: int) -> None:
-        self.exhausted: bool = False
-        self.shared: tuple[str, ...] = ()
-        self.floors: dict[int, float] = {}
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
         self._is_over = False
         self._is_partial = False
         self._is_patient = False  # whether it tries first what happens without early timers
@@ -272,21 +256,22 @@ class PartialOrderReduction:
         self._fruitless = 0
         self._nodes: list[Node] = []
         self._order = HappensBefore()
-        self._chooser = _Guided(self._nodes, self._order, self._ahead, self._surveyed)
 
     @property
+    @override
     def done(self) -> bool:
         """Whether nothing is left to try: all has been, or all within the last bound."""
-        return self.exhausted or self._is_over
+        return self._is_over
 
+    @override
     def propose(self) -> Proposal:
         """Propose the next order of conflicting steps."""
-        self._chooser = _Guided(self._nodes, self._order, self._ahead, self._surveyed)
+        self._chooser = _Guided(self._nodes, self._order, self._ahead, Footprints(self._surveyed))
         return Proposal(self._chooser, 0)
 
-    def observe(self, run: Observed) -> None:
+    @override
+    def observe(self, run: RecordedChoices) -> None:
         """Find the races of the run, and what is to be tried because of them."""
-        del run
         footprints, order = self._chooser.footprints, self._order
         self._is_cut = self._is_cut or self._chooser.is_cut
         self._is_partial = self._is_partial or footprints.is_partial

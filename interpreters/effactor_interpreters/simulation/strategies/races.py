@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint, Object, Step
 
@@ -18,16 +18,8 @@ Wakeup: TypeAlias = tuple[Planned, ...]
 """What has to happen from some point on so that a race comes out the other way."""
 
 
-class Race(NamedTuple):
-    """A step that something later could have come before.
-
-    Attributes:
-        at: Its index.
-        wakeup: What is to happen instead, so that the later one comes before it.
-    """
-
-    at: int
-    wakeup: Wakeup
+Race: TypeAlias = tuple[int, Wakeup]
+"""The index of a step that a later one could have come before, and what is to happen instead."""
 
 
 class HappensBefore:
@@ -58,10 +50,6 @@ class HappensBefore:
     def __len__(self) -> int:
         """Count the steps."""
         return len(self._steps)
-
-    def footprint(self, index: int) -> Footprint:
-        """Return what a step touched, and the scenario if it went on at once after it."""
-        return self._planned(self._steps[index].footprint, index)
 
     def leaves_asleep(self, last: Footprint, ended: set[Object], asleep: Footprint) -> bool:
         """Tell whether an event of the sleep set stays in it after a step."""
@@ -171,7 +159,7 @@ class HappensBefore:
         if step.is_chosen:
             if not self._could_come_first(later, index, length):
                 return []
-            return [Race(index, self._wakeup(later, 1 << index, length))]
+            return [(index, self._wakeup(later, 1 << index, length))]
         # The scenario goes on as soon as the last of some programs has ended. It comes after
         # *later* if the end of one of them does, which may be another one than here.
         found: list[Race] = []
@@ -180,7 +168,7 @@ class HappensBefore:
             end = (self._writers.get(program, 0) & _up_to(index)).bit_length() - 1
             if end < 0 or cause >> end & 1 or not self._could_come_first(later, end, length):
                 continue
-            found.append(Race(end, self._wakeup(later, 1 << end | 1 << index, length)))
+            found.append((end, self._wakeup(later, 1 << end | 1 << index, length)))
         return found
 
     def _could_come_first(self, later: Step, index: int, length: int) -> bool:
@@ -213,20 +201,18 @@ class HappensBefore:
         first = (without & -without).bit_length()  # after the earliest of those
         without |= self._writers.get(("event", later.key), 0) & ~_up_to(first)  # took it back
         segment = steps[first - 1].segment
-        wakeup: list[Planned] = [
-            (steps[n].key, self._planned(steps[n].footprint, n, without))
-            for n in range(first, length)
-            if steps[n].is_chosen
-            and steps[n].segment == segment
-            and not (before[n] | 1 << n) & without
+        chosen = (n for n in range(first, length) if steps[n].is_chosen)
+        free = [
+            n for n in chosen if steps[n].segment == segment and not (before[n] | 1 << n) & without
         ]
+        wakeup: list[Planned] = [(steps[n].key, self.footprint(n, without)) for n in free]
         if later.is_chosen:
             wakeup.append((later.key, None))  # what it will touch then is not known yet
         return tuple(wakeup)
 
-    def _planned(self, footprint: Footprint, index: int, without: int = 0) -> Footprint:
-        """Add what the scenario looks at after a step, if it goes on then without some steps."""
-        following = self._following.get(index)
+    def footprint(self, index: int, without: int = 0) -> Footprint:
+        """Return what a step touched, and the scenario if it goes on then without some steps."""
+        footprint, following = self._steps[index].footprint, self._following.get(index)
         if following is None:
             return footprint
         for program in following.obstacles:

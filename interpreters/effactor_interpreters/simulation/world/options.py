@@ -14,27 +14,39 @@ Heartbeats, polling and endless retries keep a run going without any progress. S
 time in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
 2000): a round is over when each timer that was set at its beginning has fired or been
 cancelled, and no message is under way. What liveness demands must have happened after some rounds.
+
+With `cancel_anywhere`, to cancel a task is one more option of each step, until the task has ended.
+It is offered only beside other options, and after them. So it is never the default, keeps no run
+alive and ends no deadlock. Strategies that enumerate find it among the options.
+
+A strategy that draws would take it within the first few steps. So it does not see it: each moment
+gets the probability 1/n, where n is the number of moments in the first run. That spreads over a
+task of any length, and leaves about a third of the runs without a cancellation.
 """
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from collections import deque
+from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
+from effactor._quoting import quoted
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.events.events import Arrival, Event, Firing
+from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Event, Firing, short
 from effactor_interpreters.simulation.events.timers import SOON, Reach, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.guard import waits_at
+from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.events.events import Key
@@ -87,12 +99,31 @@ class BusyMailbox(deque[Any]):
         self._cell.system.world.deliver(self._cell, item)
 
 
+class Departure(NamedTuple):
+    """A choice that was not the default.
+
+    Attributes:
+        step: The number of its record.
+        passed_over: The events that it has overtaken.
+        position: Its number among the choices between events.
+        option: The index that was taken.
+        at: Events before it.
+    """
+
+    step: int
+    event: Event
+    default: Event
+    passed_over: list[Event]
+    position: int
+    option: int
+    at: int
+
+
 class Options:
     """Lists the events that may be next, and chooses one as the tape says.
 
     Attributes:
-        deviations: For each choice that was not the default: number of the record,
-            event, default event.
+        deviations: The choices that were not the default.
         delayed: How many nanoseconds of `max_delay` are used up.
         has_reordered: Whether something overtook a ready task or callback, as nothing does live.
         reach: Which `max_delay` the timers need.
@@ -104,7 +135,7 @@ class Options:
     """
 
     def __init__(self, world: SimulatedWorld) -> None:
-        self.deviations: list[tuple[int, Event, Event]] = []
+        self.deviations: list[Departure] = []
         self.delayed: int = 0
         self.has_reordered: bool = False
         self.reach: Reach = Reach(world.timers)
@@ -114,8 +145,6 @@ class Options:
         self.moments: int = 0
         self.horizon: int = 0
         self._world = world
-        self._deviated_after: list[int] = []  # steps
-        self._passed_over: list[list[Event]] = []  # by each deviation
         self._late: dict[Key, int] = {}  # by how many nanoseconds
         self._has_late = False  # whether a sleep comes last
         self._exact = world.conditions.order == "asyncio"
@@ -128,17 +157,15 @@ class Options:
         """Return what the run did against the default, deviations and faults."""
         world = self._world
         deviations = tuple(
-            Deviation(position, index, identity(event), identity(default), at)
-            for (position, index, event, default), at in zip(
-                world.tape.picked, self._deviated_after, strict=True
-            )
+            Deviation(d.position, d.option, identity(d.event), identity(d.default), d.at)
+            for d in self.deviations
         )
         return Script(deviations, () if world.injector is None else tuple(world.injector.taken))
 
     def told(self) -> Iterator[tuple[int, Event, Event, float]]:
         """List the deviations for people; those that make one event late count as one."""
         told: set[Key] = set()
-        for (step, event, default), passed in zip(self.deviations, self._passed_over, strict=True):
+        for step, event, default, passed, *_ in self.deviations:
             delayed = [each for each in passed if Firing in {type(each), type(event)}]
             latest = max(delayed, key=lambda each: self._late.get(each.key, 0), default=default)
             late = self._late.get(latest.key, 0) if delayed else 0
@@ -194,11 +221,8 @@ class Options:
                 timer = firing.timer
                 is_due = self._exact and timer.when <= now and not self._comes_last(firing)
                 (first if is_due else last).append(firing)
-                if (
-                    is_due
-                    and timer.latest == timer.when
-                    and not (timer.is_work and self._max_delay)
-                ):
+                may_be_late = timer.latest > timer.when or (timer.is_work and self._max_delay)
+                if is_due and not may_be_late:
                     ready = [event for event in ready if type(event) is not WakeUp]
         return first + ready + last + late
 
@@ -219,19 +243,15 @@ class Options:
             is_far = (first.when > until or first.when > now + left) and not first.cancelled
             if is_far or not (beats or self._exact):
                 return []
-        if world.injector is not None and world.paused:
-            due = world.timers.due_except(world.injector.state.stops, beats=beats)
-        else:
-            due = world.timers.due(beats=beats)
+        due = world.timers.due(() if world.injector is None else world.paused, beats=beats)
         if not due:
             return []
         start = now if busy else max(now, due[0].when)
         jitter = min(map(attrgetter("latest"), due)) if len(due) > 1 else due[0].latest
         found: list[Firing] = []
         for timer in due:
-            on_time = not busy and timer.when <= (
-                jitter if timer.latest > timer.when else due[0].when
-            )
+            limit = jitter if timer.latest > timer.when else due[0].when
+            on_time = not busy and timer.when <= limit
             delay = 0 if on_time else max(0, timer.when - start)
             waits = timer.is_pause and busy and (delay or not self._exact)
             if timer.when > until or delay > left or waits:
@@ -261,24 +281,22 @@ class Options:
         if self.cancellable:
             options += (cancellations := self.cancellations())
             self.moments += len(cancellations)
-        index = 0
-        if faults:
-            index = tape.choose_or_fault(options, faults)
-            if index >= len(options):
-                world.injector_made.take(faults[index - len(options)])
-                return None
-        elif len(options) > 1 or tape.sees_all:
-            index = tape.choose(options)
+        index = tape.choose(options, faults) if len(options) > 1 or faults or tape.sees_all else 0
+        if index >= len(options):
+            world.injector_made.take(faults[index - len(options)])
+            return None
         event = options[index]
         if index:
-            self.deviations.append((len(world.records) + 1, event, options[0]))
-            self._deviated_after.append(world.steps)
-            self._passed_over.append([] if event in self.cancellable else options[:index])
+            passed = [] if event in self.cancellable else options[:index]
+            place = tape.position - 1, index, world.steps
+            self.deviations.append(
+                Departure(len(world.records) + 1, event, options[0], passed, *place)
+            )
             if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
                 event.subject += f" {waits_at(self.cancellable.pop(event))}"
                 world.arrivals.append(event)
                 return event
-            for passed_over in options[:index]:
+            for passed_over in passed:
                 if type(passed_over) is WakeUp:
                     passed_over.is_late = not self._exact
                 elif type(passed_over) is Firing and self._max_delay:
@@ -367,10 +385,8 @@ class Rounds:
 
     def _count(self) -> None:
         """Begin another round if this one is over."""
-        left, injector = self._left, self._world.injector
-        while left and (
-            left[-1].cancelled or (injector is not None and injector.state.stops(left[-1]))
-        ):
+        left = self._left
+        while left and (left[-1].cancelled or left[-1].source in self._world.paused):
             left.pop()
         if left and self._fired < _BEATS:
             return
@@ -380,3 +396,65 @@ class Rounds:
         self.is_fair = self._ending and (self.is_fair or self.steady > 0)
         self._fired, self._others = 0, False
         self._left = self._world.timers.pending()
+
+
+def cancel_anywhere(task: asyncio.Task[Any]) -> None:
+    """Let the simulator choose the `await` at which a task is cancelled, or none.
+
+    The call returns at once. From then on, the simulator may call `task.cancel()` between any two
+    steps: also before the task has begun, and when the result that it waits for is already there.
+    In the default order the task is not cancelled, so the test must accept both outcomes.
+
+    Args:
+        task: The task. Each call cancels it at most once. Call the function twice to test a second
+            cancellation during the cleanup.
+
+    Raises:
+        TypeError: If *task* is no `asyncio.Task`.
+        RuntimeError: If the task does not run in a simulation.
+
+    Example:
+        >>> import asyncio
+        >>> from effactor.interpreters import cancel_anywhere, explore
+        >>> async def releases_the_lock() -> None:
+        ...     lock = asyncio.Lock()
+        ...
+        ...     async def work() -> None:
+        ...         await lock.acquire()
+        ...         await asyncio.sleep(1)
+        ...         lock.release()  # not in a `finally`
+        ...
+        ...     task = asyncio.create_task(work())
+        ...     cancel_anywhere(task)
+        ...     await asyncio.wait([task])
+        ...     assert not lock.locked()
+        >>> explore(releases_the_lock).ok
+        False
+    """
+    if not isinstance(task, asyncio.Task):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"cancel_anywhere: task must come from create_task, got {quoted(task)}")
+    world = current_world()
+    if world is None or task.get_loop() is not world.loop():
+        raise RuntimeError(
+            "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
+        )
+    path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
+    key = world.numbered((path, "cancel"))
+    order, words = (-world.origin, world.number()), f"{short(path)} was cancelled"
+    event = Arrival(order, key, path, owner, words, task.cancel, is_prompt=False, ways=[])
+    event.ways.append(event)
+    if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):
+        world.tape.chooser = partial(_draw, world, world.tape.chooser)
+    world.options.cancellable[event] = task
+
+
+def _draw(world: SimulatedWorld, chooser: Any, position: int, options: Sequence[Event]) -> int:
+    """Draw a cancellation, or else let *chooser* take one of the other options."""
+    cancellable, moments = world.options.cancellable, world.options.moments
+    # Beyond the first run's length, or without one, ever more rarely: any moment can be reached.
+    odds = world.options.horizon if moments <= world.options.horizon else 3 * (moments + 1)
+    for index, event in enumerate(options):
+        if event in cancellable and chooser.uniform() * odds < 1:
+            return index
+    others = [event for event in options if event not in cancellable]
+    return options.index(others[chooser(position, others)])

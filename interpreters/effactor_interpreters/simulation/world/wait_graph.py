@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from dataclasses import dataclass
+from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.coordination._queue import QueueDone, QueueJoin
@@ -56,15 +57,12 @@ class AsyncioWait:
         tasks: The tasks that it waits for.
     """
 
-    __slots__ = ("_place", "_thing", "holder", "tasks")
-
     def __init__(self, suspended: Any, future: Any) -> None:
         self._place: str = ""
         self._thing: str = ""
         self.holder: str = ""
-        self.tasks: list[SimulatedTask[Any]] = _tasks_in(
-            [future, getattr(future, "_children", ()), _shielded_by(future)]
-        )
+        awaited = [future, getattr(future, "_children", ()), _shielded_by(future)]
+        self.tasks: list[SimulatedTask[Any]] = _tasks_in(awaited)
         for frame in frames_of(suspended):
             if is_users(frame.f_code.co_filename):
                 self._place = f" at {line_of(frame)}"
@@ -99,15 +97,8 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
     found: list[SimulatedTask[Any]] = []
     for value in values:
         several: Any = value if type(value) in {set, list, tuple} else (value,)
-        for each in several:
-            task: Any = each
-            if (
-                isinstance(each, SimulatedTask)
-                and hasattr(task, "effactor_path")
-                and not task.done()
-            ):
-                found.append(task)
-    return found
+        found += [each for each in several if isinstance(each, SimulatedTask)]
+    return [task for task in found if hasattr(task, "effactor_path") and not task.done()]
 
 
 RECORDING: Final = "/_recorded#"
@@ -207,9 +198,8 @@ class WaitForGraph:
                 self._add(run.full_path, run.fiber)
         for task in tasks:
             waited = AsyncioWait(task.get_coro(), getattr(task, "_fut_waiter", None))
-            self._of_path[task.effactor_path] = waiter = Waiter(
-                short(task.effactor_path), "", waited, ()
-            )
+            waiter = Waiter(short(task.effactor_path), "", waited, ())
+            self._of_path[task.effactor_path] = waiter
             self._waiters.append(waiter)
         for waiter in self._waiters:
             for handle in waiter.held:
@@ -263,24 +253,14 @@ class WaitForGraph:
 
     def circle(self) -> list[Waiter]:
         """Find waiters of which each waits for the next, and the last for the first."""
-        done: set[Waiter] = set()
-        for first in self._waiters:
-            path: dict[Waiter, Iterator[Waiter]] = {}
-            following: Waiter | None = first
-            while following is not None or path:
-                if following is None:
-                    latest = next(reversed(path))
-                    following = next(path[latest], None)
-                    if following is None:
-                        del path[latest]
-                        done.add(latest)
-                elif following in path:
-                    waiters = list(path)
-                    return waiters[waiters.index(following) :]
-                else:
-                    if following not in done:
-                        path[following] = iter(self._before(following))
-                    following = None
+        graph = TopologicalSorter[Waiter](dict.fromkeys(self._waiters, ()))
+        for waiter in self._waiters:
+            for awaited in self._before(waiter):
+                graph.add(awaited, waiter)
+        try:
+            graph.prepare()
+        except CycleError as error:
+            return list(error.args[1][:-1])
         return []
 
     def sentence(self, waiter: Waiter) -> str:
@@ -300,11 +280,7 @@ class WaitForGraph:
 
     def about(self, who: str) -> list[str]:
         """Say for what an actor or run waits that somebody holds."""
-        return [
-            self.sentence(waiter)
-            for waiter in self._waiters
-            if waiter.who == who and self.holders(waiter)
-        ]
+        return [self.sentence(w) for w in self._waiters if w.who == who and self.holders(w)]
 
 
 def _on_stack(fiber: Fiber) -> tuple[tuple[Handle, ...], list[Fiber]]:
@@ -417,8 +393,7 @@ def cause_in(error: BaseException) -> Deadlock | None:
 def _stashes(systems: Iterable[System]) -> Iterator[str]:
     """Name the actors that have stashed messages: the others may wait for these."""
     for cell in [cell for system in systems for cell in system.cells.values()]:
-        stashed = () if cell.cold_state_made is None else cell.cold_state_made.stashed
-        if stashed:
+        if stashed := cell.cold_state_made and cell.cold_state_made.stashed:
             items = [opened(item)[0] for item in stashed]
             names = ", ".join(dict.fromkeys(type(message).__name__ for message in items))
             yield f"{cell.full_path} waits for its own unstash_all() ({names})"

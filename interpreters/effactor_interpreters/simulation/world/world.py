@@ -10,7 +10,7 @@ Invariants:
 * A run is determined by its seed and its tape. Nothing may depend on addresses, on the order of a
   set, or on a real clock.
 * An event's `order` sorts it into the default order. Its `key` names it in every schedule, so a key
-  counts the effects of one source and fiber, and never comes from the global counter `_seq`.
+  counts the effects of one source and fiber, and never comes from the global counter `events`.
 * Messages from one sender to one receiver stay in order, unless `delivery` or a fault says
   otherwise. An actor with its own inbox gets them at once, as live: to take one is the event.
 * Whatever a step uses that another step may use too is told to `footprints`, or `dpor` misses
@@ -32,7 +32,6 @@ import re
 import sys
 from asyncio import Task
 from concurrent.futures import Executor, Future
-from functools import cached_property
 from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
@@ -70,33 +69,35 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.events.in_flight import InFlight
 from effactor_interpreters.simulation.events.timers import TIMEOUT, Timers, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp, WakeUps, place_of
-from effactor_interpreters.simulation.faults.actions import capacity_of
-from effactor_interpreters.simulation.faults.crashes import Crashes
+from effactor_interpreters.simulation.faults.actions import Crashes, capacity_of
 from effactor_interpreters.simulation.faults.injection import FaultInjector
-from effactor_interpreters.simulation.footprints.footprint import CLOCK, OUTSIDE, SPINNING, process
-from effactor_interpreters.simulation.footprints.tracked import (
+from effactor_interpreters.simulation.footprints.footprint import (
+    CLOCK,
+    OUTSIDE,
+    SPINNING,
     TrackedCells,
     TrackedDeadLetters,
     TrackedRoutes,
+    process,
 )
 from effactor_interpreters.simulation.sandbox.guard import escape, in_program
-from effactor_interpreters.simulation.sandbox.loop import (
-    SimulatedFuture,
-    SimulatedLoop,
-)
+from effactor_interpreters.simulation.sandbox.loop import SimulatedFuture, SimulatedLoop
 from effactor_interpreters.simulation.sandbox.threads import Threads
-from effactor_interpreters.simulation.world import free_calls
 from effactor_interpreters.simulation.world.actor_clocks import Clocks
 from effactor_interpreters.simulation.world.findings import MutableMessages, Unheard
-from effactor_interpreters.simulation.world.free_calls import Randomness
 from effactor_interpreters.simulation.world.options import BusyMailbox, Options, Rounds, RunQueue
-from effactor_interpreters.simulation.world.store import SimulatedDatabase
+from effactor_interpreters.simulation.world.outside import (
+    LoopPipe,
+    Randomness,
+    SimulatedDatabase,
+    call,
+)
 from effactor_interpreters.simulation.world.wait_graph import Clients, cause_in
 
 if TYPE_CHECKING:
     import asyncio
     from collections import deque
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
     from datetime import datetime
     from random import Random
 
@@ -104,8 +105,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
-    from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
-    from effactor_interpreters.simulation.events.events import Key, Notice
+    from effactor_interpreters.simulation.choices.script import Tape
+    from effactor_interpreters.simulation.events.events import Key, Notice, Place
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import Callback
@@ -125,6 +126,8 @@ class SimulatedWorld:
             that tasks that are ready come first.
         nanoseconds: Virtual time since the run began.
         steps: Events that have happened.
+        events: Events that have come about, whether they happened or not.
+        databases: The stores by their paths. They outlive all systems of the simulation.
         max_steps: After so many, the run counts as a livelock.
         records: One entry an event or effect: kind, source, target, subject, time.
         options: What may happen next, and what was chosen.
@@ -158,13 +161,7 @@ class SimulatedWorld:
     direct = False
     instant = False
 
-    def __init__(
-        self,
-        tape: Tape,
-        seed: int,
-        conditions: Conditions,
-        max_refuels: int = 1000,
-    ) -> None:
+    def __init__(self, tape: Tape, seed: int, conditions: Conditions, max_refuels: int) -> None:
         self.tape = tape
         self.footprints: Footprints | None = tape.footprints
         self.seed = seed
@@ -177,7 +174,6 @@ class SimulatedWorld:
         self.answers: dict[Any, Any] = {}
         self.is_out_of_fuel: bool = False
         self.injector: FaultInjector | None = None
-        self._fault_timers = 0
         self.escaped: EscapedEffect | Deadlock | None = None
         self.fiber: Fiber | None = None
         self.broken: Violation | Deadlock | None = None
@@ -203,7 +199,8 @@ class SimulatedWorld:
         self.origin: int = 0
         self.threads: Threads = Threads(self)
         self.crashes: Crashes = Crashes(self)
-        self._seq = 0
+        self.events: int = 0
+        self.databases: dict[str, Database] = {}
         self._counts: dict[str | Key, int] = {}  # events caused so far
         self._ended = False
         self._max_refuels = max_refuels
@@ -212,17 +209,12 @@ class SimulatedWorld:
         self._affected = SCENARIO  # to whom an event is happening
         self.rounds: Rounds = Rounds(self)
 
-    def expect_faults(self, repeated: Sequence[RecordedFault], mode: Mode) -> None:
-        """Learn, before the run, what is to go wrong and what may."""
-        self.injector = FaultInjector(self, repeated, mode)
-        self.injector.begin()
-
     # ------------------------------------------------------------ chance and time
 
     @property
     def random(self) -> Random:
         """Randomness of programs, from the seed."""
-        return self.chance.of_programs
+        return self.chance.generator("program")
 
     def cores(self) -> int:
         """Return the same number on each machine."""
@@ -230,18 +222,11 @@ class SimulatedWorld:
 
     async def start_host(self, hosts: Hosts) -> Pipe:
         """Start a host on the simulated loop, whatever the engine is."""
-        from effactor_interpreters.simulation.world.hosts import LoopPipe
-
         return LoopPipe(self)
 
     def identity(self) -> str:
         """Draw 32 hexadecimal digits, from the seed."""
-        return self.chance.identity()
-
-    @cached_property
-    def databases(self) -> dict[str, Database]:
-        """The stores by their paths. They outlive all systems of the simulation."""
-        return {}
+        return f"{self.chance.generator('identities').getrandbits(128):032x}"
 
     def database(self, path: str) -> Database:
         """Return the store of this path, which is in memory."""
@@ -293,17 +278,6 @@ class SimulatedWorld:
             system.log = self.system.log
             system.table = self.system.table
 
-    @property
-    def crashes_within_steps(self) -> bool:
-        """Whether an actor may crash in the midst of a step."""
-        injector = self.injector
-        return injector is not None and (injector.counts("crash") or injector.counts("restart"))
-
-    @property
-    def events(self) -> int:
-        """How many events have come about, whether they happened or not."""
-        return self._seq
-
     def call_later(self, seconds: float, callback: Callable[[], object], what: str) -> VirtualTimer:
         """Set a timer *seconds* from now."""
         return self._set_timer(self.clocks.passed() + round(seconds * SECOND), callback, what)
@@ -313,7 +287,7 @@ class SimulatedWorld:
         return self._set_timer(round(when * SECOND), callback, what)
 
     def _set_timer(self, when: int, callback: Callable[[], object], what: str) -> VirtualTimer:
-        self._seq += 1
+        self.events += 1
         if self.footprints is not None:
             self.footprints.read(CLOCK)
         source = self.sender()
@@ -324,17 +298,17 @@ class SimulatedWorld:
             when = when if clock is None else clock.when(when)
         when, key = max(when, self.nanoseconds), self._key(source)
         lasts = when - self.nanoseconds
-        timer = VirtualTimer(when, self._seq, key, self.origin, what, source, callback, lasts)
+        timer = VirtualTimer(
+            when, when, self.events, key, self.origin, what, source, callback, lasts
+        )
         if not self._ended:
             self.timers.add(timer)
         return timer
 
     def fault_timer(self, when: int, callback: Callable[[], object], what: str) -> VirtualTimer:
         """Set a timer of a fault at *when*, in nanoseconds; it is no effect of an actor or run."""
-        self._fault_timers += 1
-        when, key = max(when, self.nanoseconds), ("/faults", self._fault_timers)
-        what = what or "planned fault"
-        timer = VirtualTimer(when, self.number(), key, self.origin, what, "/faults", callback)
+        when, key = max(when, self.nanoseconds), self.numbered(("/faults",))
+        timer = VirtualTimer(when, when, self.number(), key, self.origin, what, "/faults", callback)
         if not self._ended:
             heappush(self.timers.heap, timer)  # none of the user's, so its reach is not told
         return timer
@@ -350,35 +324,32 @@ class SimulatedWorld:
         if self.footprints is not None:
             self.footprints.read(CLOCK)  # no timer fires long before it goes on
         place = None if work is None or maker else place_of(work)
-        self._seq += 1
+        self.events += 1
         key = self.numbered((path, "wake"))
         task = current_tasks.get(self._loop)  # a handler's cell, perhaps
         waker = maker
         if task is not None and not maker:
             waker = task.ref.path if isinstance(task, Cell) else self._loop.path_of(task)
-        step, seq = self.origin, self._seq
-        self.wake_ups.add(
-            WakeUp(step, seq, key, path, owner, callback, place, waker=waker, begins=bool(maker)),
-            self.nanoseconds,
-        )
+        order = -self.origin, self.events
+        event = WakeUp(order, key, path, owner, None, callback, place, waker, bool(maker))
+        self.wake_ups.add(event, self.nanoseconds)
 
     def calls_back_later(
         self, callback: Callback, function: Any, args: Any, *, is_users: bool
     ) -> None:
         """Let a callback run that was given to `call_soon` or to a future."""
         name = getattr(function, "__name__", type(function).__name__).strip("<>")
-        self._seq += 1
         key = self.numbered(("/callbacks", "wake"))
-        owner = self._affected if self.system is None else self.acting()
-        place = [function, *args]
+        owner = self.acting()
         source = f"/{name}"
         if not is_users:  # people see for whom it works
             source = f"{owner}/{name}"
             self.clients.names[source] = self.clients.names.get(owner, owner)
-        self.wake_ups.add(
-            WakeUp(self.origin, self._seq, key, source, owner, callback, place, is_callback=True),
-            self.nanoseconds,
+        order = -self.origin, self.number()
+        event = WakeUp(
+            order, key, source, owner, None, callback, [function, *args], is_callback=True
         )
+        self.wake_ups.add(event, self.nanoseconds)
 
     def expect(
         self, source: str, target: str, ways: dict[Any, Callable[[], object]], *, prompt: bool
@@ -390,11 +361,9 @@ class SimulatedWorld:
                 because in them a part is late.
         """
         events: list[Arrival] = []
-        seq, key = self.number(), self.numbered((source, "io"))
-        for number, (words, action) in enumerate(ways.items()):
-            event = Arrival(self.origin, seq, (number, *key), source, target, words)
-            event.action, event.is_prompt, event.ways = action, prompt, events
-            events.append(event)
+        order, key = (-self.origin, self.number()), self.numbered((source, "io"))
+        for n, (words, action) in enumerate(ways.items()):
+            events.append(Arrival(order, (n, *key), source, target, words, action, prompt, events))
         if not self._ended:
             self.arrivals.append(events[0])
 
@@ -445,7 +414,7 @@ class SimulatedWorld:
             notice: Notice = "end" if isinstance(message, SystemMessage) else ""
             if message is START:
                 notice = "start"
-            reply = Returning(self, reply, cell.ref.path, source, notice=notice)
+            reply = Returning(self, reply, cell.ref.path, source, notice)
         if type(message) is MessageEnvelope:
             message.source = source
             if self.injector is not None:
@@ -455,27 +424,23 @@ class SimulatedWorld:
         if cell.is_elsewhere:  # the way to another process has steps of its own
             cell.accept(item_of(message, reply))
             return
-        if (
-            isinstance(cell, ConfiguredCell)
-            and not urgent
-            and cell.configuration_made.inbox is not None
-        ):
+        has_inbox = isinstance(cell, ConfiguredCell) and cell.configuration_made.inbox is not None
+        if has_inbox and not urgent:
             # It has the same inbox as live: messages wait in there, and are not under way.
             if type(message) is MessageEnvelope:
-                message.place = (self.origin, self._seq, self._key(source))
+                message.place = (self.origin, self.events, self._key(source))
                 self._mutable.keep(message.place[2], message.message)
             if isinstance(message, StopRequest | MessageEnvelope) or (
                 isinstance(message, SystemMessage) and message.behind_mail
             ):
-                self._seq += 1
+                self.events += 1
                 if self.footprints is not None:
                     self.footprints.sent(cell, message)
                 cell.accept(item_of(message, reply))
                 return
-        self._seq += 1
-        event = Delivery(
-            self.origin, self._seq, self._key(source), source, cell, message, reply, urgent=urgent
-        )
+        self.events += 1
+        place = self.origin, self.events, self._key(source)
+        event = Delivery(place, source, cell, message, reply, urgent=urgent)
         self._mutable.keep(event.key, event.subject)
         self.under_way.send(event)
 
@@ -484,11 +449,10 @@ class SimulatedWorld:
         injector = self.injector
         if injector is None or not injector.counts("mailbox_full"):
             return False
-        if isinstance(message, SystemMessage):
-            return False  # of the runtime: no mailbox turns it away
-        if not isinstance(self._acting(), Cell | Run):
-            return False  # a timer's message: no sender could handle the error
-        if not injector.finds_full(cell):
+        # No mailbox turns away the runtime's items, and no sender handles the error of a timer's.
+        if isinstance(message, SystemMessage) or not (
+            self.is_in_program and injector.finds_full(cell)
+        ):
             return False
         about = message.message if type(message) is MessageEnvelope else message
         error = MailboxFull(cell.full_path, about, capacity_of(cell) or 0)
@@ -500,8 +464,8 @@ class SimulatedWorld:
 
     def number(self) -> int:
         """Number an event."""
-        self._seq += 1
-        return self._seq
+        self.events += 1
+        return self.events
 
     def take_out(self, event: Event) -> None:
         """Remove a message that is under way: it will not arrive."""
@@ -528,7 +492,6 @@ class SimulatedWorld:
         self, executor: Callable[[], Executor], function: Callable[[], Any]
     ) -> Future[Any]:
         """Run it at once, on this thread: the simulator cannot control others."""
-        del executor
         done: Future[Any] = Future()
         try:
             done.set_result(function())
@@ -573,36 +536,27 @@ class SimulatedWorld:
 
     def put_back(self, cell: Cell, items: list[Any]) -> None:
         """Send messages again that were stashed."""
-        events: list[Unstashed] = []
-        for item in items:
-            message, reply = opened(item)
-            self._seq += 1
-            source = cell.ref.path
-            key = self._key(source)
-            events.append(
-                Unstashed(self.origin, self._seq, key, source, cell, message, reply, urgent=False)
-            )
+        path = cell.ref.path
+        events = [Unstashed(self._place(path), path, cell, *opened(item)) for item in items]
         self.under_way.put_back(cell, events)
         self.crashes.handles_anew(cell, events)
 
     def pass_on(self, cell: ConfiguredCell, item: Any) -> None:
         """Send an item that has waited behind the mail in the cell's inbox."""
-        if self._ended:
-            return
         message, reply = opened(item)
-        self._seq += 1
         source = reply.asker if type(reply) is Returning else cell.ref.path
-        key = self._key(source)
-        self.under_way.send(
-            Delivery(self.origin, self._seq, key, source, cell, message, reply, urgent=False)
-        )
+        if not self._ended:
+            self.under_way.send(Delivery(self._place(source), source, cell, message, reply))
+
+    def _place(self, source: str) -> Place:
+        return self.origin, self.number(), self._key(source)
 
     def returning(
         self, reply: Any, source: Cell, what: str, envelope: MessageEnvelope | None = None
     ) -> Any:
         """Return a reply object that sends the outcome back as an event."""
         asker = self.sender() if envelope is None else envelope.source
-        return Returning(self, reply, source.ref.path, asker, notice="end" if what == "end" else "")
+        return Returning(self, reply, source.ref.path, asker, "end" if what == "end" else "")
 
     def signals(self, system: System, callback: Callable[[str], object]) -> Any:
         """Refuse, because a simulation receives no signals."""
@@ -610,7 +564,6 @@ class SimulatedWorld:
 
     def promise(self, cell: Cell) -> asyncio.Future[Any]:
         """Make a simulated future."""
-        del cell
         return SimulatedFuture(loop=self._loop)
 
     def asker_left(self, cell: Cell) -> None:
@@ -620,25 +573,19 @@ class SimulatedWorld:
         """Do nothing: each message that is sent arrives in a step of its own."""
 
     def send_back(
-        self,
-        source: str,
-        target: str,
-        subject: Any,
-        reply: Any,
-        outcome: str,
-        *,
-        is_notice: bool = False,
+        self, source: str, target: str, subject: Any, reply: Any, outcome: str, notice: Notice = ""
     ) -> None:
         """Send an outcome back to the sender."""
         if not self._ended:
-            self._seq += 1
-            event = Return(self.origin, self._seq, self._key(source), source, target, subject)
-            event.reply, event.outcome, event.is_notice = reply, outcome, is_notice
+            self.events += 1
+            order, key = (-self.origin, self.events), self._key(source)
+            event = Return(order, key, source, target, subject, reply, outcome, bool(notice))
             self.under_way.send_back(event)
 
     def begin_later(self, run: Run, begin: Callable[[], object]) -> None:
         """Let a program begin in a later step."""
-        self.under_way.begin(run, Beginning(self.number(), run, begin))
+        order, path = (0, self.number()), run.path
+        self.under_way.begin(run, Beginning(order, (path, "begin"), path, path, None, begin))
 
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call back as soon as the system is quiescent: this is checked now and after each step."""
@@ -649,9 +596,7 @@ class SimulatedWorld:
         """Call those back that wait until a system is quiescent, if it is."""
         for waiting in self._awaiting_rest[:]:
             system, callback = waiting
-            if not self.under_way.is_any_to(system) and not any(
-                map(is_busy, system.cells.values())
-            ):
+            if not (self.under_way.is_any_to(system) or any(map(is_busy, system.cells.values()))):
                 self._awaiting_rest.remove(waiting)
                 callback()
 
@@ -674,14 +619,12 @@ class SimulatedWorld:
 
     def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         """Call a function for `free_call`, or what the scenario has put in its place."""
-        return free_calls.call(self, function, args, kwargs)
+        return call(self, function, args, kwargs)
 
     def buggify(self, site: str) -> bool:
         """Decide for `buggify`."""
         injector = self.injector
-        if injector is None or not injector.counts("buggify"):
-            return False
-        if injector.call("buggify", site, ("true",)) is None:
+        if injector is None or injector.call("buggify", site, ("true",)) is None:
             return False
         sender = self.sender()
         self.note("fault", sender, sender, f"{site} was switched on")
@@ -786,13 +729,7 @@ class SimulatedWorld:
         if type(event) is not WakeUp:
             kind, subject = event.noted()
             self.records.append((kind, event.source, event.target, subject, at))
-        elif len(options) > 1 and (
-            event is not options[0]
-            or (
-                self.conditions.order == "any"
-                and (not self.records or self.records[-1][1] != event.source)
-            )
-        ):
+        elif len(options) > 1 and (event is not options[0] or self._is_switch(event)):
             # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
             verb = "begins" if event.begins else None
             self.records.append(("wake", event.source, event.source, verb, at))
@@ -802,6 +739,10 @@ class SimulatedWorld:
             self.injector.over_with(event)
         if self._awaiting_rest:
             self.run_step(SimulatedWorld.look_for_rest)
+
+    def _is_switch(self, event: WakeUp) -> bool:
+        is_other = not self.records or self.records[-1][1] != event.source
+        return is_other and self.conditions.order == "any"
 
     def run_step(self, action: Callable[[SimulatedWorld], object] | None = None) -> None:
         """Do something as one step: it, and what follows at once.
@@ -834,14 +775,9 @@ class SimulatedWorld:
             self.check_escaped()
 
     def check_escaped(self) -> None:
-        """Raise the first attempt to leave the simulation, even if it was swallowed.
-
-        Raises:
-            EscapedEffect: If there was one.
-            Deadlock: If something would have blocked the simulation for ever.
-        """
-        if self.escaped is not None:
-            error, self.escaped = self.escaped, None
+        """Raise the first attempt to leave or block the simulation, even if it was swallowed."""
+        error, self.escaped = self.escaped, None
+        if error is not None:
             raise error
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:

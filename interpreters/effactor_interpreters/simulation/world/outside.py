@@ -1,24 +1,34 @@
-"""What a simulation returns in place of the outside: random numbers, and `free_call`.
+"""What stands for the outside in a simulation: random numbers, `free_call`, the store and hosts.
 
 Two functions of `free_call` may well use one database, or one variable behind the fakes of a
 scenario. So the order of any two calls may matter, and all count as accesses to one object.
+
+The store runs the real SQL on a database in memory, which survives all crashes. Hosts have the real
+link and pickling, on the simulated loop.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Coroutine, Generator
+from functools import partial
 from inspect import isawaitable, iscoroutine
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from typing_extensions import override
 
-from effactor.faults._fault import called
+from effactor.faults._fault import OUTCOMES, called
 from effactor.programs._environment import answer_keys
+from effactor.programs._typevars import A
+from effactor_interpreters.runtime.lifecycle.instance import crash
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
+from effactor_interpreters.storage.database import Database
 
 if TYPE_CHECKING:
+    from sqlite3 import Connection
+
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -40,25 +50,12 @@ class Randomness:
         self._generators: dict[str, Random] = {}
 
     @property
-    def of_programs(self) -> Random:
-        """What `free_random` and the like draw from."""
-        return self._generator("program")
-
-    @property
-    def of_handlers(self) -> Random:
-        """What replaces the randomness of the operating system."""
-        return self._generator("entropy")
-
-    def identity(self) -> str:
-        """Draw 32 hexadecimal digits."""
-        return f"{self._generator('identities').getrandbits(128):032x}"
-
-    @property
     def was_drawn(self) -> bool:
         """Whether anything was drawn that a program or a handler has seen."""
         return self.drawn_from_module or not self._generators.keys() <= {"identities"}
 
-    def _generator(self, name: str) -> Random:
+    def generator(self, name: Literal["program", "entropy", "identities"]) -> Random:
+        """Return that of `free_random` and the like, of the operating system, or of names."""
         if self._footprints is not None:
             self._footprints.write(RANDOM)
         if name not in self._generators:
@@ -77,34 +74,24 @@ def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs:
     answer = function if answered is None else answered[1]
     if world.footprints is not None and callable(answer):
         world.footprints.write(OUTSIDE)
+    outcome = None
     if answered is not None and world.injector is not None:
-        came = _call_with_faults(world, function, answer, args, kwargs)
-    else:
-        came = _answered(answer, args, kwargs)
+        outcome = world.injector.call("external", called(function), OUTCOMES)
+    run = partial(_answered, answer, args, kwargs)
+    came = run() if outcome is None else _faulty(world, called(function), outcome, run)
     if world.footprints is not None and iscoroutine(came):
         return OutsideCoroutine(came, world.footprints)
     return came
 
 
-def _call_with_faults(
-    world: SimulatedWorld, function: Callable[..., Any], answer: Any, args: Any, kwargs: Any
-) -> Any:
-    assert world.injector is not None
-    name = called(function)
-    outcome = world.injector.outside(name)
-    if outcome is None:
-        return _answered(answer, args, kwargs)
+def _faulty(world: SimulatedWorld, name: str, outcome: str, run: Callable[[], Any]) -> Any:
     sender = world.sender()
     world.note("fault", sender, sender, f"{name} {OUTSIDE_CALLS[outcome]}")
     if outcome == "error":
         raise ConnectionError(f"the call of {name} failed (a simulated fault)")
-    if outcome == "timeout":
-        raise TimeoutError(
-            f"the call of {name} timed out (a simulated fault; the function did not run)"
-        )
-    msg = f"the call of {name} timed out (a simulated fault; the function did run)"
-    lost = _answered(answer, args, kwargs)
-    if isawaitable(lost):
+    did = "did not run" if outcome == "timeout" else "did run"
+    msg = f"the call of {name} timed out (a simulated fault; the function {did})"
+    if outcome == "maybe" and isawaitable(lost := run()):
         return _losing(lost, msg)
     raise TimeoutError(msg)
 
@@ -154,3 +141,57 @@ class OutsideCoroutine(Generator[Any, Any, Any], Coroutine[Any, Any, Any]):
     def __await__(self) -> Generator[Any, Any, Any]:
         """Run it in place."""
         return self
+
+
+class SimulatedDatabase(Database):
+    """Each transaction is a step of its own, so that a crash can come before it or after it."""
+
+    is_file = False
+
+    def __init__(self, path: str, used: Callable[[], None]) -> None:
+        super().__init__(path)
+        self._used = used  # tells the strategies that the order of transactions matters
+
+    @override
+    async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
+        await asyncio.sleep(0)
+        self._used()
+        result = self.apply(function)
+        await asyncio.sleep(0)
+        return result
+
+    @override
+    async def close(self) -> None:
+        """Stay open: a later system of the simulation reads what this one has stored."""
+
+
+class LoopPipe:
+    """One end of a pipe; the home's end starts the host."""
+
+    def __init__(self, world: SimulatedWorld, home: LoopPipe | None = None) -> None:
+        self._world = world
+        self._arrived: asyncio.Queue[bytes | None] = asyncio.Queue()
+        # A copy of a class would change the original, because both are in one process.
+        self.classes: dict[int, Any] = {} if home is None else home.classes
+        self._other: LoopPipe = home or LoopPipe(world, self)
+        if home is None:
+            from effactor_interpreters.hosts.host import HostSystem
+
+            self._host = HostSystem()
+            self._task = world.loop().create_task(self._host.serve(self._other), name="host")
+
+    def send(self, data: bytes | None) -> None:
+        """Send to the other end."""
+        self._other._arrived.put_nowait(data)  # noqa: SLF001 - of its own class
+
+    async def receive(self) -> bytes | None:
+        """Wait for what the other end sends."""
+        return await self._arrived.get()
+
+    def kill(self) -> None:
+        """End the host as a power cut would."""
+        self._host.link.is_lost = True
+        self.send(None)
+        self._other.send(None)
+        for cell in [cell for cell in self._host.cells.values() if cell.parent is None]:
+            self._world.crashes.parked += crash(cell)

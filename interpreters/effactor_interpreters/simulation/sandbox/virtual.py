@@ -1,0 +1,237 @@
+"""Let `time` and `datetime` show virtual time, and `random`, `os.urandom`, `uuid` use the seed.
+
+`time`'s functions are replaced. `datetime.datetime` is written in C and cannot be changed:
+in the user's modules the name stands for `VirtualDatetime` during a campaign, which makes
+and recognises ordinary datetimes, and differs in `now`, `utcnow` and `today` alone.
+From Python 3.15, `date.today` no longer calls `time.time`, so `date` is replaced likewise.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import datetime as dt
+import os
+import random
+import sys
+import time
+import uuid
+from _random import Random as Generator
+from functools import lru_cache, partial
+from hashlib import sha512
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, Final
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.sandbox.patches import Patches, StandIn, added, current_world
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+_REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
+_REAL_DATE = dt.date
+
+
+def _seconds(world: SimulatedWorld) -> float:
+    return world.clocks.monotonic_nanoseconds() / 1_000_000_000
+
+
+def _nanoseconds(world: SimulatedWorld) -> int:
+    return world.clocks.monotonic_nanoseconds()
+
+
+def install(patches: Patches) -> None:
+    """Put all clocks on virtual time and draw from the seed, where a simulation runs."""
+    patches.put_inside(time, "time", lambda world: world.clocks.wall_seconds())
+    patches.put_inside(time, "time_ns", lambda world: world.clocks.wall_nanoseconds())
+    for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
+        patches.put_inside(time, name, _seconds)
+        patches.put_inside(time, f"{name}_ns", _nanoseconds)
+    patches.put_inside(time, "clock_gettime", _of_machine)
+    patches.put_inside(time, "clock_gettime_ns", _of_machine_ns)
+    for name in ("localtime", "gmtime", "ctime"):
+        patches.put_inside(time, name, partial(_broken_down, getattr(time, name)))
+    patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
+    patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
+    patches.put_inside(time, "sleep", lambda world, seconds: world.threads.sleep(seconds))
+    for real, stand_in in _STAND_INS.items():
+        patches.put_for_users(real, stand_in)
+    patches.put_for_users(dt, _module)
+    _install_entropy(patches)
+
+
+def _of_machine(world: SimulatedWorld, clock: int) -> float:
+    return world.clocks.wall_seconds() if clock == time.CLOCK_REALTIME else _seconds(world)
+
+
+def _of_machine_ns(world: SimulatedWorld, clock: int) -> int:
+    return world.clocks.wall_nanoseconds() if clock == time.CLOCK_REALTIME else _nanoseconds(world)
+
+
+def _asctime(real: Any, _: SimulatedWorld, *moment: Any) -> Any:
+    return real(*(moment or (time.localtime(),)))
+
+
+def _strftime(real: Any, _: SimulatedWorld, form: str, *moment: Any) -> Any:
+    return real(form, *(moment or (time.localtime(),)))
+
+
+def _broken_down(real: Any, world: SimulatedWorld, seconds: float | None = None) -> Any:
+    return real(world.clocks.wall_seconds() if seconds is None else seconds)
+
+
+class VirtualDate(_REAL_DATE, metaclass=StandIn):
+    """What the name `date` stands for in the user's modules, during a campaign."""
+
+    @override
+    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        """Make a real one; the inherited `today` still reads `time.time` for a subclass."""
+        return _REAL_DATE.__new__(_REAL_DATE if cls is VirtualDate else cls, *args, **kwargs)
+
+
+class VirtualDatetime(_REAL, metaclass=StandIn):
+    """What the name `datetime` stands for in the user's modules, during a campaign."""
+
+    @override
+    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        """Make a real one."""
+        return _REAL.__new__(_REAL if cls is VirtualDatetime else cls, *args, **kwargs)
+
+    @override
+    @classmethod
+    def now(cls, tz: dt.tzinfo | None = None) -> Any:
+        """Return the virtual time of day, in a time zone or in the machine's own."""
+        world = current_world()
+        if world is None:
+            return super().now(tz)
+        moment = world.now()
+        local = moment.astimezone().replace(tzinfo=None) if tz is None else moment.astimezone(tz)
+        return cls._like(local)
+
+    @override
+    @classmethod
+    def today(cls) -> Any:
+        """Return the virtual time of day, in the machine's own time zone."""
+        return cls.now()
+
+    @override
+    @classmethod
+    def utcnow(cls) -> Any:
+        """Return the virtual time of day in UTC, without a time zone."""
+        world = current_world()
+        if world is None:
+            return super().utcnow()  # pyright: ignore[reportDeprecated]
+        return cls._like(world.now().replace(tzinfo=None))
+
+    @classmethod
+    def _like(cls, moment: dt.datetime) -> Any:
+        return moment if cls is VirtualDatetime else cls.combine(moment.date(), moment.timetz())
+
+
+VirtualDatetime.__module__ = VirtualDate.__module__ = _REAL.__module__
+VirtualDatetime.__name__ = VirtualDatetime.__qualname__ = _REAL.__qualname__
+VirtualDate.__name__ = VirtualDate.__qualname__ = _REAL_DATE.__qualname__
+
+_STAND_INS: Final[dict[type, type]] = {_REAL: VirtualDatetime}
+if sys.version_info >= (3, 15):
+    _STAND_INS[_REAL_DATE] = VirtualDate
+
+_module: Final = ModuleType("datetime", dt.__doc__)
+vars(_module).update(vars(dt) | {real.__name__: each for real, each in _STAND_INS.items()})
+
+
+_GREGORIAN: Final = 0x01B21DD213814000
+"""Intervals of 100 ns between the epochs of UUIDs and of Unix (RFC 9562, 5.1)."""
+
+_MULTICAST: Final = 1 << 40
+"""The bit that tells a node number drawn at random from that of a network card (6.10)."""
+
+_SEED_BITS: Final = 256
+
+_generator: Any = random._inst  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+_seed_generator: Any = Generator.seed
+
+
+# Versions 6 and 7 (Python 3.14) go on where the latest one ended, also in the next run.
+_LATEST: Final = vars(uuid).keys() & {"_last_timestamp", "_last_timestamp_v6", "_last_timestamp_v7"}
+
+
+def _install_entropy(patches: Patches) -> None:
+    patches.put_inside(os, "urandom", _bytes)
+    patches.put(random, "_urandom", os.urandom)
+    patches.put_inside(os, "getrandom", _bytes)
+    patches.put_inside(random.Random, "seed", partial(_seed, random.Random.seed))
+    # The module's own is bound to its generator: it would not see the one above.
+    patches.put_inside(random, "seed", partial(_seed_module, random.seed))
+    patches.put_inside(uuid, "uuid1", _uuid1)
+    patches.put_inside(asyncio, "as_completed", partial(_as_completed, asyncio.as_completed))
+    patches.put_inside(asyncio, "all_tasks", partial(_all_tasks, asyncio.all_tasks))
+
+
+def _all_tasks(real: Any, _: SimulatedWorld, loop: Any = None) -> set[Any]:
+    """Insert tasks by their numbers: where hashes collide, asyncio's order depends on past runs."""
+    return set(sorted(real(loop), key=hash))  # noqa: C414
+
+
+def _as_completed(real: Any, _: SimulatedWorld, fs: Any, *, timeout: float | None = None) -> Any:
+    """Begin bare coroutines in their order: asyncio's is that of their addresses."""
+    if not asyncio.iscoroutine(fs):
+        fs = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
+    return real(fs, timeout=timeout)
+
+
+def begin_run(seed: int) -> None:
+    """Let nothing of an earlier run show in this one."""
+    added.clear()
+    for name in _LATEST:
+        setattr(uuid, name, None)
+    _seed_random(seed)
+
+
+def _seed_random(seed: int) -> None:
+    """Let the functions of the module `random` draw from the seed of a run."""
+    # What `random.seed` does with a text, without the calls on the way.
+    text = f"{seed}:module".encode()
+    _seed_generator(_generator, int.from_bytes(text + sha512(text).digest(), "big"))
+    _generator.gauss_next = None
+
+
+def module_was_drawn(seed: int) -> bool:
+    """Tell whether anybody has drawn from the module `random` since it was seeded.
+
+    To compare the next number takes less time than `getstate`. It is used up by that, so this
+    is for the end of a run.
+    """
+    number: int = _generator.getrandbits(64)
+    return number != _first_number(seed)
+
+
+@lru_cache(maxsize=4096)
+def _first_number(seed: int) -> int:
+    _seed_random(seed)
+    number: int = _generator.getrandbits(64)
+    return number
+
+
+def _bytes(world: SimulatedWorld, size: int, *_flags: int) -> bytes:
+    return world.chance.generator("entropy").randbytes(size)
+
+
+def _seed(real: Any, world: SimulatedWorld, self: Any, a: Any = None, version: int = 2) -> None:
+    _seed_module(partial(real, self), world, a, version)
+
+
+def _seed_module(real: Any, world: SimulatedWorld, a: Any = None, version: int = 2) -> None:
+    real(world.chance.generator("entropy").getrandbits(_SEED_BITS) if a is None else a, version)
+
+
+def _uuid1(
+    world: SimulatedWorld, node: int | None = None, clock_seq: int | None = None
+) -> uuid.UUID:
+    draw = world.chance.generator("entropy").getrandbits
+    # Time stands still within a step: chance alone tells its UUIDs apart.
+    node = draw(48) | _MULTICAST if node is None else node
+    clock_seq = draw(14) if clock_seq is None else clock_seq
+    ticks = world.clocks.wall_nanoseconds() // 100 + _GREGORIAN
+    moment = ticks & 0xFFFFFFFF, (ticks >> 32) & 0xFFFF, (ticks >> 48) & 0x0FFF
+    return uuid.UUID(fields=(*moment, (clock_seq >> 8) & 0x3F, clock_seq & 0xFF, node), version=1)
