@@ -27,7 +27,6 @@ Rejected:
 # pyright: reportPrivateUsage=false
 
 from __future__ import annotations
-from effactor_interpreters.fibers.places import line_of
 
 import queue
 import sys
@@ -43,6 +42,7 @@ from weakref import ref
 from typing_extensions import override
 
 from effactor.errors import Deadlock, EscapedEffect
+from effactor_interpreters.fibers.places import line_of
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.sandbox import guard
