@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
@@ -16,6 +17,13 @@ def test_the_sidebar_has_at_most_50_entries() -> None:
     assert with_tables == [ROOT / "docs/index.md"]
     tables = re.findall(r"(?ms)^```\{toctree\}\n.*?\n\n(.*?)^```$", INDEX)
     assert 0 < len("".join(tables).splitlines()) <= 50
+
+
+def test_the_search_terms_and_its_questions_name_pages_that_exist() -> None:
+    terms = tomllib.loads((ROOT / "docs/_search/terms.toml").read_text("utf-8"))
+    questions = tomllib.loads(Path(__file__).with_name("questions.toml").read_text("utf-8"))
+    named = {*terms, *" ".join(questions.values()).split()}
+    assert {name for name in named if ROOT / f"docs/{name}.md" not in PAGES} == set()
 
 
 def test_testing_comes_right_after_start() -> None:
