@@ -83,6 +83,7 @@ _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_e
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID"),
+    *("AbstractAgent", "AgentRunResult", "UserContent"),
     *("Client", "datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
 ]
@@ -100,7 +101,7 @@ _aliases = [
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
-    *("Actors", "Contents", "State", "Streaming"),
+    *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [
@@ -110,7 +111,7 @@ nitpick_ignore_regex = [
     (r"py:(class|obj)", r"(.*\.)?_?([A-Z]\d?|(In|Out)\d?)(_co|_contra)?"),
     (r"py:(class|obj)", r"(.*\.)?P\.(args|kwargs)"),
     (r"py:(class|obj)", rf"(.*\.)?({'|'.join(_aliases)})"),
-    (r"py:(class|obj)", r"(dict|tuple|Mapping)\[.*"),
+    (r"py:(class|obj)", r"(dict|tuple|Callable|Mapping)\[.*"),
 ]
 
 # The first of them that has a name is linked to.
