@@ -33,8 +33,10 @@ class Retry(Composite[A_co, E_co, F_co]):
     schedule: Schedule[Any]
 
     @override
-    def expand(self) -> Program[A_co, E_co, F_co]:
-        return _Rounds(self.schedule, lambda ended: Lash(self.source, ended), Fail).begin()
+    def expand(
+        self, attempt: Callable[[Any, Any], Program[Any, Any, Any]] = Lash
+    ) -> Program[A_co, E_co, F_co]:
+        return _Rounds(self.schedule, lambda ended: attempt(self.source, ended), Fail).begin()
 
 
 @structure.slotted

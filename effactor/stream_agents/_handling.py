@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._intake import Intake
     from effactor.topics._topic import Key, Topic
+    from effactor_interpreters.fibers.spans import Span
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -29,6 +30,7 @@ class Handling:
     intake: Intake
     number: int  # of its last event in the intake
     has_failed: bool = False
+    span: Span | None = None  # of OpenTelemetry
     outer: Handling | None = None  # the event of an agent, inside which another stream has this one
 
     def __init__(self) -> None:

@@ -47,6 +47,8 @@ from effactor.stream_agents._handling import Handling, Listed, agents_event
 from effactor.stream_agents._replies import Asks
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
+from effactor_interpreters.fibers.signals import DEFECT, INTERRUPT
+from effactor_interpreters.fibers.spans import Span
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
@@ -242,6 +244,11 @@ class Intake:
         else:
             event = Handling()
         event.intake, event.number, event.outer = self, self.taken, outer
+        carrier = self.system.carrier
+        if carrier.tracer is not None and self.source != TICK:
+            carried = getattr(batch.messages[number], "carried", None)
+            parent = carrier.continued(batch.headers_of(number), carried)[carrier.tracer.variable]
+            event.span = Span(carrier.tracer, f"process {batch.topic}", "CONSUMER", parent)
         self.event = event
         self._events.append(event)
 
@@ -342,6 +349,8 @@ class Intake:
                 self._wake()
                 break
             counted = self._events.popleft().number
+            if event.span is not None:
+                event.span.end()
             if event.outputs:
                 self._outputs += ((event.number, output) for output in event.outputs)
         if self.asks.waiting:
@@ -406,7 +415,7 @@ class Intake:
 
     def fail(self, error: Exception) -> bool:
         """Forget and fail the events that are not handled; return whether all were asks."""
-        self._forget()
+        self._forget(error)
         everybody = len(self.asks.waiting) == self.taken - self.handled
         for number in list(self.asks.waiting):
             self.asks.refuse(number, error=error)
@@ -419,11 +428,13 @@ class Intake:
             member.give_up(batch, number, batch.messages[number][0], target, why)
         self.acknowledge(self.taken, at_once=True)
 
-    def _forget(self) -> None:
+    def _forget(self, error: Exception | None = None) -> None:
         self.listed.end(hurries=bool(self._aside))
         self._finishing = 0
         while self._events:
-            self._events.popleft().forget()
+            (event := self._events.popleft()).forget()
+            if event.span is not None:
+                event.span.end(INTERRUPT if error is None else DEFECT, error)
 
     def go_back(self) -> bool:
         """Take the events again that have not been handled, unless another member has them now."""

@@ -101,7 +101,7 @@ class Batch(NamedTuple):
         return self.ids[number] if self.ids else self.first + number
 
     def headers_of(self, number: int) -> dict[str, Any]:
-        """Return the headers that another program has given a message."""
+        """Return the headers of a message: those of its trace, and of other programs."""
         message = self.messages[number][0]
         message = message.message if type(message) is Resent else message
         message = message.value if type(message) is Envelope else message
@@ -265,6 +265,9 @@ class Broker(ABC):
 
     capacity: int = maxsize
     """How many messages a partition keeps for its groups."""
+
+    carrier: Any = None  #: :meta private:
+    # That of a system which carries context variables or a trace. Its class is an interpreter's.
 
     @abstractmethod
     def publish(

@@ -1,58 +1,45 @@
-"""`trace_messages` makes an OpenTelemetry span for each message that is handled."""
+"""`trace_messages` makes an OpenTelemetry span for each message, and for the parts of programs."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
 
 import pytest
 from common import NoStock
 from opentelemetry import baggage, context
-from opentelemetry.sdk.trace import TracerProvider
-from opentelemetry.sdk.trace.export import SimpleSpanProcessor
-from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from traced import Traced
+from typing_extensions import override
 from worlds import World, in_one_world
 
 from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
+    Do,
     Message,
     Middleware,
     SendOptions,
+    fail,
     free_ask,
+    free_call,
+    free_sleep,
+    gather,
     handler,
     pool,
+    program,
+    pure,
+    race,
+    virtual,
 )
+from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import MessageDropped
+from effactor.flow import agent
 from effactor.interpreters import trace_messages
 from effactor.programs import stash, unstash_all
-
-
-class Traced:
-    """A tracer provider, and the spans that it made."""
-
-    def __init__(self) -> None:
-        self._spans = InMemorySpanExporter()
-        self.provider = TracerProvider()
-        self.provider.add_span_processor(SimpleSpanProcessor(self._spans))
-        self.tracer = self.provider.get_tracer("test")
-
-    def tree(self) -> list[str]:
-        """Return `name of the span < name of its parent`, in the order of their ends."""
-        done = self._spans.get_finished_spans()
-        names = {span.context.span_id: span.name for span in done if span.context is not None}
-        return [
-            span.name + (f" < {names.get(span.parent.span_id, 'another')}" if span.parent else "")
-            for span in done
-        ]
-
-    def statuses(self) -> list[tuple[str, str | None, int]]:
-        """Return the status of each span, and how many exceptions it has."""
-        done = self._spans.get_finished_spans()
-        return [(s.status.status_code.name, s.status.description, len(s.events)) for s in done]
 
 
 @dataclass(frozen=True)
@@ -109,7 +96,8 @@ def test_a_span_has_that_of_its_sender_as_parent(world: World) -> None:
 
     world.run(body)
     within = [*ORDERED, "handle Order < request"]
-    assert traced.tree() == [*within, *within, "request", *ORDERED, "handle Order"]
+    asked = [*ORDERED, "handle Order < ask Order", "ask Order < request"]
+    assert traced.tree() == [*within, *asked, "request", *ORDERED, "handle Order"]
 
 
 def test_concurrent_messages_have_their_own_parents(world: World) -> None:
@@ -142,7 +130,7 @@ def test_a_failure_is_an_error_unless_the_message_declares_it(world: World) -> N
     world.run(body)
     assert traced.statuses() == [
         ("UNSET", None, 1),
-        ("ERROR", "no such item", 1),
+        ("ERROR", "ValueError: no such item", 1),
         ("UNSET", None, 0),
     ]
 
@@ -170,7 +158,7 @@ class Strict(Middleware):
         return ctx.drop("no") if message == "bad" else await next_fn(ctx, message)
 
 
-def test_a_message_has_one_span_also_if_it_was_stashed_or_dropped(world: World) -> None:
+def test_a_span_says_that_its_message_was_stashed_or_dropped(world: World) -> None:
     traced = Traced()
 
     async def body(system: ActorSystem) -> None:
@@ -187,10 +175,10 @@ def test_a_message_has_one_span_also_if_it_was_stashed_or_dropped(world: World) 
         await later.join()
 
     world.run(body)
-    assert traced.tree() == ["handle str"] * 4 + ["stop"]
-    assert [status == "ERROR" for status, *_ in traced.statuses()] == [False, False, True] + [
-        False
-    ] * 2
+    assert traced.tree() == ["handle str"] * 5 + ["stop"]
+    fine = ("UNSET", None)
+    expected = [("UNSET", "stashed"), fine, fine, ("ERROR", "failed"), fine, fine]
+    assert [each[1:] for each in traced.outcomes()] == expected
 
 
 class Reader(Actor[str]):
@@ -227,3 +215,158 @@ async def test_what_cannot_be_traced_is_refused(
     monkeypatch.setitem(sys.modules, "opentelemetry.trace", None)
     with pytest.raises(ModuleNotFoundError, match=r"pip install 'effactor\[otel\]'"):
         trace_messages(system)
+
+
+# ---------------------------------------------------------------- programs
+
+
+def traced_in(world: World, body: Any) -> Traced:
+    """Run `body(system, traced)` inside of the span `request`."""
+    traced = Traced()
+
+    async def whole(system: ActorSystem) -> None:
+        trace_messages(system, traced.provider)
+        with traced.tracer.start_as_current_span("request"):
+            await body(system, traced)
+
+    world.run(whole)
+    return traced
+
+
+def test_each_branch_and_fork_has_its_own_parents(
+    world: World, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def body(system: ActorSystem, traced: Traced) -> None:
+        async def pay(name: str) -> None:
+            await asyncio.sleep(1)
+            traced.mark(name)
+
+        @program
+        def part(name: str) -> Do[None]:
+            with traced.tracer.start_as_current_span(f"own {name}"):
+                yield from free_sleep(1)
+                yield from free_call(pay, name)
+
+        @program
+        def checkout() -> Do[None]:
+            with traced.tracer.start_as_current_span("own"):
+                fork = yield from part("f").fork()
+                yield from gather([part(n).named(n) for n in "abc"], concurrency=2).named("all")
+            yield from fork.join()
+            traced.mark("last")
+
+        await system.run_free(checkout())
+        traced.mark("after")
+
+    run = "request > run checkout"
+    assert traced_in(world, body).paths() == [
+        "request > after",
+        f"{run} > last",
+        *(f"{run} > own > all > {n} > own {n} > call pay > {n}" for n in "abc"),
+        f"{run} > own > own f > call pay > f",
+    ]
+    assert not caplog.records  # such as OpenTelemetry's "Failed to detach context"
+
+
+def test_each_attempt_has_a_span_and_only_defects_and_timeouts_are_errors(world: World) -> None:
+    async def body(system: ActorSystem, _traced: Traced) -> None:
+        attempts = iter([fail("sold out"), free_call(int, "x").refine(ValueError), pure(1)])
+        await system.run_free(pure(0).bind(lambda _: next(attempts)).retry(2).named("retry"))
+        await system.run_free(race(free_sleep(9).named("loser"), free_sleep(1)).named("race"))
+        late = free_call(asyncio.sleep, 9).timeout(1).named("late")
+        await system.run_free(late.exit())
+
+    traced = traced_in(world, body)
+    assert traced.outcomes() == [
+        ("attempt", "UNSET", "failed"),
+        ("call int", "ERROR", "raised"),
+        ("attempt", "UNSET", "failed"),
+        ("attempt", "UNSET", None),
+        ("retry", "UNSET", None),
+        ("loser", "UNSET", "interrupted"),
+        ("race", "UNSET", None),
+        ("call sleep", "UNSET", "interrupted"),
+        ("late", "ERROR", "failed"),
+        ("request", "UNSET", None),
+    ]
+    numbers = [(it.attributes or {}).get("effactor.attempt") for it in traced.spans[:4]]
+    assert numbers == [1, None, 2, 3]
+
+
+class Sleeper(Actor[str]):
+    @handler
+    def sleep(self, _message: str) -> Any:
+        return free_call(asyncio.sleep, 99).named("nap")
+
+
+def test_the_spans_of_an_actor_that_is_stopped_at_once_end(world: World) -> None:
+    async def body(system: ActorSystem, _traced: Traced) -> None:
+        sleeper = await system.spawn(Sleeper)
+        await sleeper.tell("sleep")
+        await asyncio.sleep(1)
+        await sleeper.stop("now")
+        await sleeper.join()
+
+    traced = traced_in(world, body)
+    assert traced.paths() == ["request > handle str > nap > call sleep"]
+    assert [each[1:] for each in traced.outcomes()[:3]] == [("UNSET", "interrupted")] * 3
+
+
+# ---------------------------------------------------------------- kinds of actors
+
+
+class Echo(Actor[Any]):
+    async def on_started(self) -> None:
+        await asyncio.sleep(0.1)
+
+    @handler
+    def text(self, message: str) -> str:
+        return message
+
+    @handler
+    async def numbers(self, message: int) -> AsyncIterator[int]:
+        for number in range(message):
+            yield await self.context.run_free(free_call(abs, number))
+
+
+def test_virtual_and_ephemeral_actors_and_streamed_replies_are_connected(world: World) -> None:
+    async def body(system: ActorSystem, _traced: Traced) -> None:
+        await system.run_free(free_ask(virtual(Echo, "a"), "hello").named("virtual"))
+        await system.run_free(free_ask(Echo, "hello"))
+        assert [each async for each in (await system.spawn(Echo)).ask_stream(2)] == [0, 1]
+
+    assert traced_in(world, body).paths() == [
+        "request > ask Echo > handle str",
+        *["request > handle int > call abs"] * 2,
+        "request > virtual > ask str > handle str",
+    ]
+
+
+def test_an_actor_that_was_spawned_before_the_call_is_traced(world: World) -> None:
+    traced = Traced()
+
+    async def body(system: ActorSystem) -> None:
+        with traced.tracer.start_as_current_span("start"):
+            stock = await system.spawn(Stock)
+            await stock.ask(Take("tea"))
+        trace_messages(system, traced.provider)
+        await stock.ask(Take("tea"))
+
+    world.run(body)
+    assert traced.paths() == ["handle Take", "start"]
+
+
+class Length(AgentActor[str, int]):
+    @override
+    async def execute(self, input: str) -> int:
+        return len(input)
+
+
+async def test_a_flow_has_spans_for_its_agents() -> None:
+    traced = Traced()
+    async with ActorSystem() as system, AgentSystem(system) as agents:
+        trace_messages(system, traced.provider)
+        flow = agent(Length).map(str).flat_map(agent(Length))
+        with traced.tracer.start_as_current_span("request"):
+            assert await agents.run_flow(flow, "tea") == 1
+    assert traced.paths() == ["request > flow > ask Length > handle Task"] * 2

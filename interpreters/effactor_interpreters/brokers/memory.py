@@ -29,12 +29,20 @@ from effactor.topics._broker import (
     wrong_partitions,
 )
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
+from effactor_interpreters.fibers.carrying import using
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from effactor.topics._broker import Listener
     from effactor.topics._topic import Key, Subscription, Topic
+    from effactor_interpreters.fibers.carrying import Carried
+
+
+class _Entry(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots
+    """A message and its key, with the context variables of its publisher."""
+
+    carried: Carried
 
 
 @final
@@ -78,8 +86,8 @@ class MemoryBroker(Broker):
         partition: int | None = None,
     ) -> asyncio.Future[None] | None:
         """Give a message to all listeners and groups: at once, unless its partition is full."""
-        _, encoded, _, is_removed, number = self.prepare(topic, message, key, partition)
-        publication, log = (topic, encoded, key, is_removed), self._keeper(topic)
+        _, encoded, _, is_removed, carried, number = self.prepare(topic, message, key, partition)
+        publication, log = (topic, encoded, key, is_removed, carried), self._keeper(topic)
         if log is not None and self._overflow != "drop_oldest":
             number = log.number_for(topic, key, number)
             kept = log.partitions[number]
@@ -104,7 +112,8 @@ class MemoryBroker(Broker):
         if partition is not None and partition >= topic.partitions:
             raise no_partition(topic, partition, topic.partitions)
         encoded = topic.codec.encode(message) if self._encode or topic.external else message
-        return topic, encoded, key, message is None, partition
+        carried = self.carrier.capture() if self.carrier else None
+        return topic, encoded, key, message is None, carried, partition
 
     def accept(
         self,
@@ -112,6 +121,7 @@ class MemoryBroker(Broker):
         message: Any,
         key: Key | None,
         is_removed: bool,  # noqa: FBT001 - of `prepare`
+        carried: Carried | None,
         number: int | None,
         sender: Any = None,
     ) -> None:
@@ -124,14 +134,18 @@ class MemoryBroker(Broker):
                 kept[key] = message
         if (log := self._keeper(topic)) is not None:
             number = log.number_for(topic, key, number)
-            log.add(number, message, key)
+            log.add(number, message, key, carried)
             excess = len(log.partitions[number].messages) - self.capacity
             if excess > 0 and self._overflow == "drop_oldest":
                 report_dropped(self._listeners, topic.name, log.drop_oldest(number), self.capacity)
             elif excess == 1 and log.awaits_agent:
                 warn_of_no_agent(topic.name)
         for listener in self._listeners:
-            listener.receive(topic.name, message, key, sender)
+            if carried is None:
+                listener.receive(topic.name, message, key, sender)
+            else:
+                with using(carried):  # it may have waited, for room or for an acknowledgement
+                    listener.receive(topic.name, message, key, sender)
 
     @override
     def attach(self, listener: Listener) -> Callable[[], None]:
@@ -307,9 +321,13 @@ class _Log:
         text = "the topic %s is full, and a sender has waited 10 s for the group %s"
         logging.getLogger("effactor.topics").warning(text, name, ", ".join(slow))
 
-    def add(self, number: int, message: Any, key: Key | None) -> None:
+    def add(self, number: int, message: Any, key: Key | None, carried: Carried | None = None) -> None:
         """Keep a message in a partition."""
-        self.partitions[number].messages.append((message, key))
+        entry = message, key
+        if carried is not None:
+            entry = _Entry(entry)
+            entry.carried = carried
+        self.partitions[number].messages.append(entry)
         for group in self.groups.values():
             if group.waiting:
                 group.wake()

@@ -123,7 +123,8 @@ class Driver:
         events, is_resumed = opened.events, opened.resumes > 0
         log = partial(log_line, owner=self)
         while True:
-            machine = Machine(self._run, self._programs, events, None if is_resumed else log)
+            writes = None if is_resumed else log
+            machine = Machine(self._run, self._programs, events, writes, self._system.carrier)
             self.machine, machine.log = machine, log
             events.clear()  # a run that waits for weeks must not keep its history in memory
             try:
@@ -158,16 +159,21 @@ class Driver:
         )
         for key, request in machine.new.items():
             name = f"{self._run}/{machine.seed[:8]}/{key}"
-            task = asyncio.create_task(self._perform(name, request.operation, ended))
+            step = partial(
+                self._performer.perform, name, request.operation, machine.traces.get(key)
+            )
+            task = asyncio.create_task(self._perform(step, ended))
             self._tasks[key] = task
             task.add_done_callback(partial(self._done, key, request))
         machine.new.clear()
 
-    async def _perform(self, key: str, operation: Any, after: asyncio.Future[Any] | None) -> str:
+    async def _perform(
+        self, step: Callable[[], Awaitable[str]], after: asyncio.Future[Any] | None
+    ) -> str:
         if after is not None:
             await asyncio.wait([after])
         try:
-            return await self._stored(partial(self._performer.perform, key, operation))
+            return await self._stored(step)
         except UnknownClassError as error:
             raise RunStuck(self._run, str(error)) from None
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from contextlib import AsyncExitStack, suppress
-from contextvars import copy_context
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
@@ -15,11 +14,13 @@ from effactor._arguments import check_choice, check_type, imported, number
 from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.programs._exits import Exit, Interrupted
+from effactor.programs._names import name_of
 from effactor_interpreters.durable.driver import Driver, Parts
 from effactor_interpreters.durable.journal import Journal, State
 from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import LOG, Performer
 from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.fibers.spans import Span
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.virtual.registry import register
@@ -122,7 +123,7 @@ class Durable:
         self._runs = self._temporal or self._journal
         self._given = None if store is None else inner.store_at("Durable", store)
         register(system, "Durable", actors)
-        self._context = copy_context()  # runs do not inherit the variables of who starts them
+        self._context = inner.new_context()  # of its starter, a run has only what is carried
         self._drivers: dict[str, Driver] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._exits: AsyncExitStack | None = None  # while it is entered
@@ -176,7 +177,12 @@ class Durable:
 
     async def _start(self, where: str, program: object, run: str) -> Driver | None:
         _check_id(where, run)
-        call = self._programs.call_of(where, program, self._system.world.identity())
+        carrier, trace = self._system.carrier, dict[str, str]()
+        if carrier.tracer is not None:  # it ends at once, so no crash loses the parent of the run
+            span = Span(carrier.tracer, f"start {name_of(program)}", "PRODUCER", run=run)
+            trace = carrier.headers()
+            span.end()
+        call = self._programs.call_of(where, program, self._system.world.identity(), trace)
         needs_worker = where == "run" or self._temporal is None
         if (self._exits is None and needs_worker) or self._system.closing:
             raise RuntimeError(
@@ -351,8 +357,11 @@ class Durable:
                 task.cancel()
             await asyncio.wait(tasks)
 
-    def _spawn(self, work: Coroutine[Any, Any, A]) -> asyncio.Task[A]:
-        task = asyncio.create_task(work, context=self._context.copy())
+    def _spawn(self, work: Coroutine[Any, Any, A], carried: Any = ()) -> asyncio.Task[A]:
+        context = self._context.copy()
+        for variable in carried:
+            context.run(variable.set, carried[variable])
+        task = asyncio.create_task(work, context=context)
         self._tasks[task] = None
         task.add_done_callback(self._tasks.pop)
         return task
@@ -361,7 +370,8 @@ class Durable:
         if run not in self._drivers:
             self._drivers[run] = driver = Driver(self._parts, run)
             work = driver.drive(call) if turn is None else self._alone(driver, turn)
-            self._spawn(work).add_done_callback(partial(self._ended, run))
+            carried = {} if call is None else self._system.carrier.capture()
+            self._spawn(work, carried).add_done_callback(partial(self._ended, run))
         return self._drivers[run]
 
     def _ended(self, run: str, task: asyncio.Task[str]) -> None:

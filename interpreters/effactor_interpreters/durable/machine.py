@@ -33,7 +33,9 @@ from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribers
+from effactor_interpreters.fibers.carrying import Carrier, CarryingFiber
 from effactor_interpreters.fibers.coordination import Contents
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.stepping import Stepping
 
 if TYPE_CHECKING:
@@ -104,12 +106,20 @@ class Machine(Contents):
         programs: Programs,
         events: list[Event],
         log: Callable[[Any], None] | None,
+        carrier: Carrier | None = None,
+        is_replayed: Callable[[], bool] = bool,
     ) -> None:
-        """Replay *events*. *log* performs the operation `Log`; None drops it."""
+        """Replay *events*. *log* performs the operation `Log`; None drops it, and makes no spans.
+
+        Nor are there spans while the run *is_replayed*.
+        """
         super().__init__()
         self._run, self._programs, self._values = run, programs, programs.values
         self.log: Callable[[Any], None] | None = log
         self.new: dict[str, Request] = {}  # steps that the driver has yet to start, by key
+        self.traces: dict[str, dict[str, str]] = {}  # the headers of the open steps, if traced
+        self._carrier = carrier if carrier and carrier.tracer else None
+        self._is_replayed = lambda: self.log is None or is_replayed()
         self.withdrawn: list[str] = []  # steps that it has started, and is to cancel
         self.position: int = 1  # the number of events so far
         self._open: defaultdict[str, dict[str, Request]] = defaultdict(dict)  # by name, and key
@@ -123,7 +133,7 @@ class Machine(Contents):
         start, *rest = events
         self._now = start.at
         try:
-            self.seed, program = programs.decode(start.key, start.body)
+            self.seed, program, self._trace = programs.decode(start.key, start.body)
         except ValueError as error:
             raise RunStuck(run, str(error)) from None
         self._guarded(self._begin, program)
@@ -131,7 +141,15 @@ class Machine(Contents):
             self.feed(event)
 
     def _begin(self, program: Any) -> None:
-        self._stepping: Stepping[Any, Any] = Stepping(program, self._admit, self)
+        self._stepping: Stepping[Any, Any] = Stepping(program, self._admit, self, self._fiber)
+
+    def _fiber(self, table: Any, owner: Any) -> Fiber:
+        if (carrier := self._carrier) is None:
+            return Fiber(table, owner)
+        values = carrier.continued(self._trace)
+        return CarryingFiber(table, owner).carries(
+            carrier, carrier.capture() | values, None, self._is_replayed
+        )
 
     @property
     def outcome(self) -> Exit[Any, Any] | None:
@@ -207,7 +225,10 @@ class Machine(Contents):
         kind = class_of(operation)
         if kind in STEPS:
             name, arguments = STEPS[kind](operation, self._values.name)
-            self.new[self._keep(f"{name} {self._values.digest(arguments)}", request)] = request
+            key = self._keep(f"{name} {self._values.digest(arguments)}", request)
+            self.new[key] = request
+            if self._carrier is not None:
+                self.traces[key] = self._carrier.headers()
         elif kind is environment.Sleep:
             key = self._keep(f"timer {float(operation.seconds)} s @{self.position}", request)
             self._counts["timers"] += 1
@@ -255,6 +276,7 @@ class Machine(Contents):
 
     def _forget(self, name: str, key: str) -> Request:
         self.new.pop(key, None)
+        self.traces.pop(key, None)
         request = self._open[name].pop(key)
         if not self._open[name]:
             del self._open[name]

@@ -58,14 +58,16 @@ class Performer:
             check_callable("Durable", f"handlers[{name}]", function, "a function")
         self._system, self._handlers, self._values = system, dict(handlers), values
 
-    async def perform(self, key: str, operation: Any) -> str:
-        """Perform a step. If the system shuts down meanwhile, it is cancelled.
+    async def perform(self, key: str, operation: Any, trace: Any = None) -> str:
+        """Perform a step, in the *trace* of these headers. A shutdown of the system cancels it.
 
         Raises:
             StoreFailed: If a persistent actor could not store; the step is to be performed again.
         """
         current_key.set(key)
         system, outcome = system_of(self._system), None
+        for variable, value in system.carrier.continued(trace or {}).items():
+            variable.set(value)
         if not system.closing:
             outcome = await self._system.run_free(self._program(key, operation).exit())
         if outcome is None or system.closing:
@@ -88,7 +90,8 @@ class Performer:
     def _program(self, key: str, operation: Any) -> Program[Any, Any]:
         kind = class_of(operation)
         if kind is Perform:
-            return pure(operation.effect).bind(self._handled)
+            name = f"perform {class_of(operation.effect).__name__}"
+            return pure(operation.effect).bind(self._handled).named(name)
         if kind not in {Ask, Tell, AskEphemeral}:
             return cast("Program[Any, Any]", operation)
         message, options = operation.message, operation.options or SendOptions(id=key)

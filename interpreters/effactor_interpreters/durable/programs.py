@@ -30,7 +30,7 @@ class Call(NamedTuple):
     name: str
     text: str  # for readers
     digest: str  # equal for equal calls, however their arguments are spelled
-    body: str  # the seed of the run, and the arguments
+    body: str  # the seed of the run, the arguments, and the headers of its trace if it has one
 
 
 @final
@@ -53,7 +53,7 @@ class Programs:
             if self._known.setdefault(name, (body, signature))[0] is not body:
                 raise ValueError(f"{where}: two programs have the name {name}; rename one")
 
-    def call_of(self, where: str, program: Any, seed: str) -> Call:
+    def call_of(self, where: str, program: Any, seed: str, *trace: dict[str, str]) -> Call:
         """Check that *program* is a call of one of these, and encode it."""
         if not isinstance(a_program(where, "program", program), Block):
             raise TypeError(
@@ -72,7 +72,7 @@ class Programs:
         defaults = {key: signature.parameters[key].default for key in given}
         said = {key: it for key, it in given.items() if digest(it) != digest(defaults[key])}
         texts = [*map(quoted, args), *(f"{key}={quoted(it)}" for key, it in kwargs.items())]
-        stored = self.values.dumps([seed, list(args), kwargs])
+        stored = self.values.dumps([seed, list(args), kwargs, *filter(None, trace)])
         return Call(name, f"{name}({', '.join(texts)})", digest([name, said]), stored)
 
     def again(self, run: str, again: Again, seed: str) -> Call:
@@ -96,15 +96,15 @@ class Programs:
                 bodies += filter(None, (getattr(it, "__effactor_program__", None) for it in inner))
         return found
 
-    def decode(self, name: str, stored: str) -> tuple[str, Program[Any, Any, Any]]:
-        """Return the seed and the program of a stored call."""
+    def decode(self, name: str, stored: str) -> tuple[str, Program[Any, Any, Any], Any]:
+        """Return the seed, the program and the trace of a stored call."""
         if name not in self._known:
             raise ValueError(f"its program {name} is not among the programs; add it")
         body, signature = self._known[name]
-        seed, args, kwargs = self.values.loads(stored)
+        seed, args, kwargs, *trace = self.values.loads(stored)
         try:
             signature.bind(*args, **kwargs)
         except TypeError as error:
             way_out = "keep its parameters, and give a new one a default"
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return seed, Block(body, tuple(args), kwargs)
+        return seed, Block(body, tuple(args), kwargs), dict(*trace)

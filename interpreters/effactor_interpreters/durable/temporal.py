@@ -79,7 +79,12 @@ class Temporal:
         self._host, self._namespace, self._queue = parts
         self._path = f"temporal://{'/'.join(parts)}"
         self._system, self._values, travel = system, programs.values, Travel(programs)
-        own = {"programs": programs, "travel": travel, "system": system.name}
+        own = {
+            "programs": programs,
+            "travel": travel,
+            "system": system.name,
+            "carrier": system.carrier,
+        }
         subclass = type("Run", (Run,), own | {"__module__": Run.__module__})
         self.workflow: type[Run] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
 

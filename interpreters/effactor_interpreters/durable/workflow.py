@@ -15,6 +15,7 @@ would pass our modules through, and check nothing.
 # Temporal reads the annotations, so they are no strings.
 
 import asyncio
+import json
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -36,6 +37,7 @@ from effactor_interpreters.durable.machine import Event, Machine
 from effactor_interpreters.durable.performer import LOG, Performer, UnknownClassError
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.fibers.carrying import Carrier
 from effactor_interpreters.runtime.system.operations import log_line
 
 BEAT: Final = 0.5  # seconds between heartbeats; a step learns by them that it is withdrawn
@@ -49,9 +51,10 @@ _HALF_EVENTS, _HALF_BYTES = 25_600, 25 << 20  # of the history at which Temporal
 _LONGEST_ID: Final = 240
 
 
-def raw(text: str, signal: str = "") -> RawValue:
+def raw(text: str, signal: str = "", trace: dict[str, str] | None = None) -> RawValue:
     """Make the payload of encoded text; *signal* names an unread one that `Again` carries over."""
     metadata = {"encoding": b"json/plain"} | ({"signal": signal.encode()} if signal else {})
+    metadata |= {"trace": json.dumps(trace).encode()} if trace else {}
     return RawValue(Payload(metadata=metadata, data=text.encode()))
 
 
@@ -73,7 +76,8 @@ async def perform(performer: Performer, travel: Travel, key: str, step: RawValue
         # This worker was paused or blocked. If the step has been done or undone since, this raises.
         await activity.client().get_async_activity_handle(task_token=info.task_token).heartbeat()
     try:
-        task = asyncio.create_task(performer.perform(key, travel.loads(text_in([step]))))
+        trace = json.loads(step.payload.metadata.get("trace", b"{}"))
+        task = asyncio.create_task(performer.perform(key, travel.loads(text_in([step])), trace))
         while not (await asyncio.wait([task], timeout=BEAT))[0]:
             activity.heartbeat()
         return raw(task.result())
@@ -92,6 +96,7 @@ class Run:
     programs: ClassVar[Programs]
     travel: ClassVar[Travel]
     system: ClassVar[str]
+    carrier: ClassVar[Carrier]
 
     def __init__(self) -> None:
         self._run = workflow.info().workflow_id
@@ -139,7 +144,8 @@ class Run:
 
     async def _to_end(self, start: Event) -> Machine:
         log = partial(_once, partial(log_line, owner=self))
-        machine = self._machine = Machine(self._run, self.programs, [start], log)
+        spans = self.carrier, workflow.unsafe.is_replaying
+        machine = self._machine = Machine(self._run, self.programs, [start], log, *spans)
         try:
             while True:
                 while self._events:
@@ -187,9 +193,10 @@ class Run:
             except Unencodable as error:
                 self._died(key, Unencodable(what, error.reason))
                 continue
+            payload = raw(step, trace=machine.traces.get(key))
             task = workflow.start_activity(
                 "step",
-                args=[f"{self._run}/{machine.seed[:8]}/{key}", raw(step)],
+                args=[f"{self._run}/{machine.seed[:8]}/{key}", payload],
                 result_type=RawValue,
                 # Temporal compares the id at a replay.
                 activity_id=key if len(key) < _LONGEST_ID else self.travel.digest(key),

@@ -35,7 +35,7 @@ Rejected:
 from __future__ import annotations
 
 import itertools
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol
 
 from effactor._quoting import quoted
 from effactor.errors import Failed
@@ -44,6 +44,7 @@ from effactor.programs._program import Block, Fail, FlatMap, Map, Program, Pure
 from effactor_interpreters.fibers.frames import (
     BLOCK,
     EFFECTS,
+    ENTRIES,
     FLATMAP,
     MAP,
     SCOPE,
@@ -133,6 +134,8 @@ class Fiber:
         "within",
     )
 
+    entries: ClassVar[dict[type[Any], Any]] = ENTRIES  # how it enters the nodes that surround one
+
     def __init__(self, table: dict[type[Any], Callable[[Any, Fiber], Any]], owner: Any) -> None:
         """Make a fiber, without a start.
 
@@ -169,7 +172,7 @@ class Fiber:
         It inherits the effects' handlers and the deadline. An interrupt of this fiber reaches it
         if it is *attached*. Traces call it by the *labels*.
         """
-        made = Fiber(self.table, self.owner)
+        made = type(self)(self.table, self.owner)
         made.parent = self
         made.effects = self.effects
         made.spawn_scope = self.spawn_scope
@@ -182,7 +185,7 @@ class Fiber:
             elif not attached and deadline.reaches:
                 deadline = Deadline(deadline.at, reaches=False)
         made.deadline = deadline
-        made._resumption = (EVALUATE, program)
+        made._resumption = (EVALUATE, program)  # noqa: SLF001 - of its own class
         return made
 
     @property

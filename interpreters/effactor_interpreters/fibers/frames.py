@@ -77,6 +77,7 @@ MASK: Final = 12  # the end of an uninterruptible program
 SCOPE: Final = 13  # the end of a scope
 ACQUIRE: Final = 14  # a resource is being acquired
 ON_INTERRUPT: Final = 15
+SPAN: Final = 16  # the end of a span of OpenTelemetry
 
 Frame = Any  # (kind, payload, next frame) or None: a recursive tuple, built millions of times
 
@@ -86,7 +87,7 @@ Frame = Any  # (kind, payload, next frame) or None: a recursive tuple, built mil
 
 def enter(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
     """Enter a node that is none of the frequent ones; return what to evaluate next, and frames."""
-    entering = _ENTER.get(type(p))
+    entering = fiber.entries.get(type(p))
     if entering is not None:
         return entering(fiber, p, frames)
     if isinstance(p, Composite):
@@ -140,7 +141,7 @@ def _scoped(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
     return p.source, (SCOPE, scope, frames)
 
 
-_ENTER: dict[type[Any], Callable[[Fiber, Any, Frame], tuple[Any, Frame]]] = {
+ENTRIES: dict[type[Any], Callable[[Fiber, Any, Frame], tuple[Any, Frame]]] = {
     Lash: lambda _fiber, p, frames: (p.source, (LASH, p.function, frames)),
     Catch: lambda _fiber, p, frames: (p.source, (CATCH, (p.classes, p.function), frames)),
     Attempt: lambda _fiber, p, frames: (p.source, (ATTEMPT, None, frames)),
@@ -168,6 +169,8 @@ def leave(fiber: Fiber, kind: int, payload: Any, v: Any, frames: Frame) -> tuple
         How it goes on: an outcome and its value, usually `SUCCESS` and a result, or
         `EVALUATE` and a program; and the frames.
     """
+    if kind < ATTEMPT:  # it waits for a failure
+        return SUCCESS, v, frames
     if kind == ATTEMPT:
         return SUCCESS, Success(v), frames
     if kind == EXIT:
@@ -195,6 +198,8 @@ def leave(fiber: Fiber, kind: int, payload: Any, v: Any, frames: Frame) -> tuple
     elif kind == SCOPE:
         fiber.scope, fiber.spawn_scope = payload.outer, payload.outer_spawn_scope
         return close(fiber, payload, SUCCESS, v, frames)
+    elif kind == SPAN:
+        payload.end()
     return SUCCESS, v, frames
 
 
@@ -287,6 +292,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 name, fiber.within = payload
                 if kind == DEFECT:
                     note(error, f"in {quoted(name)}")
+            elif tag == SPAN:
+                payload.end(kind, error)
             elif kind == FAILURE:
                 recovery = _recover(tag, payload, error)
                 if recovery is not None:
@@ -393,6 +400,8 @@ def abandon(fiber: Fiber) -> None:
             kind, payload, frames = frames  # noqa: PLW2901 - a linked list
             if kind == BLOCK:
                 _close(payload)
+            elif kind == SPAN:
+                payload.end(outcome="abandoned")
 
 
 def _close(block: GeneratorType[Any, Any, Any]) -> None:

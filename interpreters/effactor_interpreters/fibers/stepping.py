@@ -224,12 +224,13 @@ class Stepping(Generic[A, E]):
         program: Program[A, E, Any],
         on_request: Callable[[Request], object] | None,
         contents: Contents | None = None,
+        new_fiber: Callable[[Any, Any], Fiber] = Fiber,
     ) -> None:
         """Run the program until it first waits. `step` is the way to make one."""
         self._stepper = _Stepper(on_request)
         if contents is not None:
             self._stepper.coordination = contents
-        self._fiber = Fiber(_TABLE, self._stepper)
+        self._fiber = new_fiber(_TABLE, self._stepper)
         self._stepper.run_on(partial(self._fiber.start, program))
 
     @property

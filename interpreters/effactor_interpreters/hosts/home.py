@@ -25,6 +25,7 @@ from typing_extensions import override
 from effactor.actors._actor import Actor
 from effactor.actors._stopping import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
+from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.hosts.link import keep
 from effactor_interpreters.hosts.mail import MailLink, Proxy, follow
 from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
@@ -165,11 +166,12 @@ class ToHost(MailLink):
         self.system.dead_letter(*letter)
 
     def do_publish(
-        self, answer: Answer, by: Any, topic: Any, message: Any, key: Any, *more: Any
+        self, answer: Answer, trace: Any, by: Any, topic: Any, message: Any, key: Any, *more: Any
     ) -> Any:
         """Publish a message of the actor *by*."""
         sender = by and self.system.find(by)
-        waits = self.system.topics.broker.publish(topic, message, key, sender, *more)
+        with using(self.system.carrier.continued(trace)):
+            waits = self.system.topics.broker.publish(topic, message, key, sender, *more)
         return waits and follow(answer, asyncio.ensure_future(waits))
 
     def do_subscription(self, _answer: Answer, how: str, subscription: Any, ref: Any) -> None:

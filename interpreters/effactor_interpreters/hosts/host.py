@@ -63,7 +63,8 @@ class HostSystem(System):
         vars(self.subscriptions.broker)["publish"] = self._publish
 
     def _publish(self, topic: Any, message: Any, key: Any, by: Cell | None, *more: Any) -> Any:
-        return self.link.ask("publish", by and by.ref, topic, message, key, *more)
+        trace = self.carrier.headers()
+        return self.link.ask("publish", trace, by and by.ref, topic, message, key, *more)
 
     async def serve(self, pipe: Pipe) -> None:
         """Take calls until the pipe ends."""

@@ -16,6 +16,7 @@ from typing_extensions import override
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.errors import AskLost
+from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.link import Answer, Call, Link, Outcome
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.cell import Cell
@@ -93,7 +94,7 @@ class MailLink(Link):
         wishes = {
             "id": envelope.id if envelope.is_from_server else options and options.id,
             "correlation_id": envelope.correlation_id,
-            "headers": dict(envelope.headers),
+            "headers": envelope.headers_to_go(),
             "priority": options and options.priority,
             "time_to_live": envelope.time_to_live if envelope.cell.is_elsewhere else None,
         }
@@ -108,6 +109,8 @@ class MailLink(Link):
             "has_token": token is not None,
             "stream": stream and (stream.credits, stream.follows),
             "trail": relay and relay.parent,
+            "has_span": envelope.is_handled,  # by a stand-in
+            "is_traced": system.carrier.tracer is not None,
         }
         number = self.call(Call(end, (stream, relay), envelope), *what, about)
 
@@ -128,12 +131,18 @@ class MailLink(Link):
             bound = cause.envelope.handled_by
         return bound if isinstance(bound, Cell) else None
 
+    def _follow(self, about: dict[str, Any]) -> None:
+        """Trace on a host while its home does, with the global provider of the host's process."""
+        if self.sign < 0 and about["is_traced"] == (self.system.carrier.tracer is None):
+            self.system.trace_with(Tracer(None) if about["is_traced"] else None)
+
     def deliver(self, answer: Answer, cell: Cell, message: Any, about: dict[str, Any]) -> Answer:
         """Give an actor a message that was forwarded, as an ask."""
+        self._follow(about)
         sender = self._sender(about)
         envelope = MessageEnvelope(cell, message, about["kind"], sender, _options(about), None)
         envelope._id, envelope.sent = about["id"], envelope.sent - about["age"]
-        envelope.call = answer.number
+        envelope.call, envelope.has_span = answer.number, about["has_span"]
         if about["timeout"] is not None:
             envelope.limit = envelope.sent + about["timeout"]
         if about["stream"] is not None:
@@ -155,6 +164,7 @@ class MailLink(Link):
             raise self.system.missing(ref.path, message, suggests=False)
         if about["kind"] == "ask":
             return self.deliver(answer, cell, message, about)
+        self._follow(about)
         with acting(self._sender(about) or cell):
             if not waits:
                 return cell.tell_nowait(message, _options(about))

@@ -177,7 +177,7 @@ class RemoteActors:
                 raise MailboxFull(path, message, MOST_UNSENT)
             name, data, _ = write(message, self._codec)
             # With its id: a persistent actor knows the message again, wherever it has been.
-            options = write_options(envelope.options, self._codec) | {"id": envelope.id}
+            options = write_options(envelope, self._codec) | {"id": envelope.id}
         except Exception as error:
             if what != "ask" and again is None:  # else its sender has gone on
                 raise

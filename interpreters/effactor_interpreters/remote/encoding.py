@@ -17,7 +17,7 @@ from effactor.topics._codecs import Codec, Encoded
 from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
 
 if TYPE_CHECKING:
-    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 _DEEPEST: Final = 3
 """Levels of errors within the arguments of errors that travel as errors. They may form a cycle."""
@@ -49,18 +49,17 @@ def write(value: Any, codec: Codec) -> Encoded:
     return codec_of((class_of(value),), codec).encode(value)
 
 
-def write_options(options: SendOptions | None, codec: Codec) -> dict[str, Any]:
+def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
     """Return the options that are set, without the token, as keywords of `SendOptions`.
 
     Raises:
         Unencodable: If the headers would not arrive as equal ones.
     """
-    if options is None:
-        return {}
+    options = envelope.options
     names = "id", "correlation_id", "priority", "time_to_live"
-    chosen = {name: value for name in names if (value := getattr(options, name)) is not None}
-    if options.headers:
-        chosen["headers"] = decode(write(dict(options.headers), codec).data)
+    chosen = {name: value for name in names if (value := getattr(options, name, None)) is not None}
+    if headers := envelope.headers_to_go():
+        chosen["headers"] = decode(write(headers, codec).data)
     return chosen
 
 

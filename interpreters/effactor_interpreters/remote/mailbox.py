@@ -220,7 +220,7 @@ class RedisInbox(Inbox):
             raise RuntimeError(NO_STREAM)
         if len(self._outbox.unsent) >= MOST_UNSENT:
             return Full.REJECT
-        about = write_options(envelope.options, self._topic.codec)
+        about = write_options(envelope, self._topic.codec)
         if "time_to_live" in about:
             about["sent"] = envelope.sent_at.timestamp()
         if envelope.reply is None:

@@ -132,14 +132,15 @@ class KafkaBroker(Broker):
         here = self._here
         if partition and (known := here.topics.get(topic.name)) and partition >= known.partitions:
             del here.topics[topic.name]  # it may have grown
-        return here.publish(here.prepare(topic, message, key, partition), sender)
+        return here.publish(self.prepare(topic, message, key, partition), sender)
 
     @override
     def prepare(
         self, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
     ) -> Any:
         """Return the record of a message."""
-        return self._here.prepare(topic, message, key, partition)
+        trace = self.carrier.headers() if self.carrier else None
+        return self._here.prepare(topic, message, key, partition, trace)
 
     @override
     def count_partitions(self, topic: Topic[Any]) -> int:

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
+from contextvars import Context
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, final
@@ -54,7 +55,7 @@ class Connection(Cluster):
         self._unsent: set[asyncio.Future[Any]] = set()
         self._reports: deque[tuple[Any, ...]] = deque()  # from the producer's thread
         self._is_open = True
-        self._serving = self.loop.create_task(self.in_thread(self._serve))
+        self._serving = self.loop.create_task(self.in_thread(self._serve), context=Context())
         _watching = self.spawn(self._watch())
 
     def _serve(self) -> None:

@@ -72,9 +72,13 @@ class _Wrapped(msgspec.Struct):
     dropped: str = ""
 
 
-def write(topic: Topic[Any], message: Any, key: Key | None, partition: int | None) -> Record:
-    """Encode a message. None in a compact topic is a tombstone."""
+def write(
+    topic: Topic[Any], message: Any, key: Key | None, partition: int | None, trace: Any = None
+) -> Record:
+    """Encode a message, with the headers of its *trace*. None in a compact topic is a tombstone."""
     headers: dict[str, Any] = {_KEY: b"int"} if isinstance(key, int) else {}
+    if trace:
+        headers |= {name: text.encode() for name, text in trace.items()}
     data = None if key is None else str(key).encode(errors="surrogateescape")
     if message is None and topic.compact:
         return Record(topic, None, data, headers, partition)

@@ -295,7 +295,11 @@ class RedisBroker(Broker):
         :meta private:
         """
         name, known = topic.name, encode(key)
-        packed = b"" if message is None and topic.compact else pack(topic.codec.encode(message))
+        is_removed, trace = (
+            message is None and topic.compact,
+            self.carrier and self.carrier.headers(),
+        )
+        packed = b"" if is_removed else pack(topic.codec.encode(message), trace)
         if key is None:
             # Processes that send only one message do not all begin with the same partition.
             self._turns[name] = (self._turns[name] or int(self.session.process, 16)) + 1

@@ -27,15 +27,21 @@ else:
 __all__ = ["decode", "encode"]
 
 
-def pack(encoded: Encoded) -> bytes:
-    """Write a message: the name of its type, a line feed, and its JSON."""
-    return encoded.type_name.encode() + b"\n" + encoded.data
+def pack(encoded: Encoded, headers: dict[str, str] | None = None) -> bytes:
+    """Write a message: its type, `<tab>name=value` for each header, a line feed, and its JSON."""
+    name = encoded.type_name
+    if headers:
+        name += "".join(f"\t{header}={value}" for header, value in headers.items())
+    return name.encode() + b"\n" + encoded.data
 
 
 def unpack(packed: bytes) -> Encoded:
     """Return the message again."""
     name, _, data = packed.partition(b"\n")
-    return Encoded(name.decode(), data)
+    if b"\t" not in name:
+        return Encoded(name.decode(), data)
+    kind, *headers = name.decode().split("\t")
+    return Encoded(kind, data, [header.partition("=")[::2] for header in headers])
 
 
 def pairs(flat: list[bytes]) -> Iterator[tuple[bytes, bytes]]:

@@ -19,6 +19,7 @@ import logging
 import re
 from collections import deque
 from contextlib import suppress
+from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from uuid import uuid4
@@ -182,7 +183,9 @@ class Session:
             self._more = asyncio.Event()
             self.presence.end()  # of an event loop that is closed
             self._started.add_done_callback(_retrieved)
-            self._tasks = [asyncio.create_task(self._stay(), name=f"at {self.address}")]
+            self._tasks = [
+                asyncio.create_task(self._stay(), name=f"at {self.address}", context=Context())
+            ]
             self._new_inbox()  # before all calls: without it, others take this process for gone
         return self._started
 

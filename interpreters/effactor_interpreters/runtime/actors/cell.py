@@ -31,7 +31,6 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from collections import deque
-from contextvars import copy_context
 from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -150,7 +149,7 @@ class Cell(TaskProtocol, FiberOwner):
     def __init__(self, system: System, actor: Actor[Any], parent: Cell | None, path: str) -> None:
         self.system: System = system
         self.parent: Cell | None = parent
-        self.variables: Context = copy_context()  # of its handlers
+        self.variables: Context = system.new_context()  # of its handlers
         if current_key.get() is not None:  # that of the step or message which starts the actor
             self.variables.run(current_key.set, None)
         self.state: int = IDLE
@@ -270,6 +269,11 @@ class Cell(TaskProtocol, FiberOwner):
         if self.driver is not None:
             return self.driver.guarded
         return self.cold_state_made is not None and self.cold_state_made.guarded
+
+    @property
+    def is_replying(self) -> bool:
+        """Whether a program runs that a handler has returned."""
+        return self.handling is not NO_MESSAGE
 
     @property
     def starting(self) -> bool:
@@ -554,7 +558,7 @@ class Cell(TaskProtocol, FiberOwner):
         self, program: Program[Any, Any, Any], time_limit: float | None = None
     ) -> Generator[Any, Any, Any]:
         """Run a program as this actor, in the driver or a coroutine that it runs."""
-        fiber = Fiber(self.system.table, self)
+        fiber = self.system.new_fiber(self.system.table, self)
         if time_limit is not None:
             fiber.deadline = Deadline(time_limit, reaches=False)
         if self.system.slow is None:

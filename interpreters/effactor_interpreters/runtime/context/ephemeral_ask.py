@@ -195,6 +195,7 @@ class EphemeralAsk(Fiber):
             return self._ask(limit)
         if limit is not None and limit != math.inf:
             self._begun = self.owner.clock()
+        self._next = cell.system.carrier.bound(self._started)
         start(self, cell, message, limit)
         return None
 

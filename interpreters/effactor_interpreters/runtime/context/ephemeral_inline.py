@@ -81,7 +81,7 @@ def ask_at_once(
         or node.name is not None
         or (asker is not None and asker.deadline is not None)
         or system.observed
-        or system.slow is not None
+        or system.traced
         or system.limits
         or not system.native
         or not system.world.inline

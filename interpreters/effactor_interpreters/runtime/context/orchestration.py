@@ -19,7 +19,6 @@ from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurr
 from effactor.programs._program import Fail, FlatMap, Lash
 from effactor.programs._replies import CREDITS
 from effactor.programs._sending import Ask, AskEphemeral
-from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.signals import LATER, AtOnce, OperationFailed
 from effactor_interpreters.fibers.synchronous import answer_of, as_exception
 from effactor_interpreters.runtime.context.ephemeral_ask import ChildStream, messages_for
@@ -283,7 +282,7 @@ async def run_as(cell: Cell, program: Program[Any, Any]) -> Any:
         raise ActorStopped(cell.full_path, None, why_stopped(cell))
     # The branch of a fiber: the actor itself does not wait for it, so its asks are on
     # no cycle of actors that wait for each other.
-    fiber = Fiber(cell.system.table, cell).child(program)
+    fiber = cell.system.new_fiber(cell.system.table, cell).child(program)
 
     def stopped(_result: object) -> None:
         fiber.abandon()  # the actor's programs are not executed any more

@@ -80,8 +80,7 @@ class Dispatcher:
         self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
-        # The cell's own context may be entered on the loop meanwhile.
-        variables = cell.variables.copy()
+        variables = copy_context()  # the handler's own may be entered on the loop meanwhile
         variables.run(handled_in_thread.set, envelope)
         system = cell.system
         # While there is a budget, asks are handled on their sender's stack without a check of the

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailboxes import Full
     from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.carrying import Carried
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.scheduling.run import Run
@@ -79,8 +80,8 @@ class MessageEnvelope:
     trail: Any = None  # what an earlier message passes on to all that follow from it
     span: int = 0  # its number in the events; 0 if there was no listener when it was sent
     parent_span: int | None = None  # of the message that its sender was handling
-    sent_in: Any = None  # the sender's OpenTelemetry context, if messages are traced
-    traced_by: Any = None  # its OpenTelemetry span
+    carried: Carried | None = None  # its sender's context variables, if the system carries some
+    has_span: bool = False  # whether another process has made the span of its handling
     _sent_at: datetime | None = None
     inherited_token: CancellationToken | None = None  # of the message that its sender was handling
     _id: str | None = None
@@ -136,6 +137,10 @@ class MessageEnvelope:
                 # Only the first, which names the conversation: a chain of all would never end.
                 self._within = envelope._within or envelope  # noqa: SLF001 - of its own class
         if system.traced:
+            if carrier := system.carrier:
+                self.carried, self.is_simple = carrier.capture(), False
+                if options is not None and options.headers:
+                    self.carried = carrier.continued(options.headers, self.carried)
             self.span = system.events.next_span()
             if envelope is not None:
                 self.parent_span = envelope.span or None
@@ -199,6 +204,11 @@ class MessageEnvelope:
     def headers(self) -> Mapping[str, Any]:
         """What its sender wrote on it."""
         return _NO_HEADERS if self.options is None else MappingProxyType(self.options.headers)
+
+    def headers_to_go(self) -> dict[str, Any]:
+        """Return its headers for another process, with those of its trace."""
+        carried = None if self.is_handled else self.carried  # a stand-in has begun its span
+        return {**self.headers, **self.cell.system.carrier.headers(carried)}
 
     @property
     def cancellation(self) -> CancellationToken | None:

@@ -19,6 +19,9 @@ from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import PLAIN
 from effactor.events import Delivered, HandlerRaised, Replied
 from effactor.programs._durability import current_key
+from effactor_interpreters.fibers.carrying import using
+from effactor_interpreters.fibers.signals import DEFECT, FAILURE, INTERRUPT
+from effactor_interpreters.fibers.spans import Span
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
 from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed, is_declared
@@ -195,7 +198,8 @@ def receive(
     configuration = None if settings is None else settings.configuration
     is_simple = envelope.is_simple and (configuration is None or not configuration.has_limits)
     if not is_simple and not is_within_limits:
-        return (yield from _receive_within_limits(envelope, cell, configuration))
+        within = _receive_within_limits if envelope.carried is None else _receive_carried
+        return (yield from within(envelope, cell, configuration))
     chain: Any = None
     router: Router | None = None
     if configuration is not None:
@@ -260,6 +264,45 @@ def receive(
     if told is not None and answer is not STASHED and Replied in told.wanted:
         reply = None if envelope.stream else answer
         told.emit(Replied(envelope, message, system.loop.time(), reply))
+    return answer
+
+
+@coroutine
+def _receive_carried(
+    envelope: MessageEnvelope, cell: Cell, configuration: Configuration | None
+) -> Generator[Any, Any, Any]:
+    """Do the same with the context variables of the sender, and in a span."""
+    carrier, message, span = cell.system.carrier, envelope.message, None
+    if carrier.has_other_than({}):  # a hook, or an earlier handler of this turn, has set one
+        cell.variables = carrier.without(cell.variables)
+        yield  # to go on in that context
+    with using(values := envelope.carried or {}):
+        if carrier.tracer is not None and not envelope.has_span:
+            span = Span(
+                carrier.tracer,
+                f"handle {type(message).__name__}",
+                "SERVER" if envelope.kind == "ask" else "CONSUMER",
+                actor=envelope.cell.ref.path,
+                sender=envelope.sender and envelope.sender.path,
+                seconds_waited=cell.system.time() - envelope.sent,
+            )
+        ending: tuple[Any, ...] = ()
+        try:
+            answer = yield from _receive_within_limits(envelope, cell, configuration)
+            if type(answer) is Refusal:
+                ending = FAILURE, answer.error
+            elif answer is STASHED:
+                ending = INTERRUPT, None, "stashed"
+        except BaseException as error:
+            ending = FAILURE if is_declared(message, error) else DEFECT, error
+            if isinstance(error, CancelledError) or is_closed(cell, error):
+                ending = (INTERRUPT,)
+            raise
+        finally:
+            if span is not None:
+                span.end(*ending)
+            if any(it in cell.variables and it not in values for it in carrier.named):
+                cell.variables = carrier.without(cell.variables)
     return answer
 
 

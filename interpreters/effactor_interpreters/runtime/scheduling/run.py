@@ -11,7 +11,6 @@ from typing_extensions import override
 
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.programs._names import name_of
-from effactor_interpreters.fibers.fiber import Fiber
 
 if TYPE_CHECKING:
     import asyncio
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.coordination import Contents
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer
@@ -76,7 +76,7 @@ class Run(FiberOwner):
     def __init__(self, system: System, program: Program[Any, Any, Any]) -> None:
         self.system: System = system
         self.program: Program[Any, Any, Any] = program
-        self.fiber: Fiber = Fiber(system.table, self)
+        self.fiber: Fiber = system.new_fiber(system.table, self)
         self._path: str | None = None
         self._variables: Any = None
 

@@ -42,6 +42,7 @@ from effactor_interpreters.runtime.scheduling.current_task import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.fibers.carrying import Carrier
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.asking.deadlocks import Outsider
     from effactor_interpreters.runtime.dispatch.driver import Driver
@@ -125,6 +126,7 @@ class Scheduler:
         self.observed: bool = False  # whether somebody listens to events
         self.traced: bool = False  # whether somebody listens to what happens to messages
         self.events: Events  # of every system
+        self.carrier: Carrier  # of every system
         self.reactions: dict[type[Any], Callable[[Cell, Any], Any]]  # to system messages
         # Seconds for which a handler may hold the event loop without a warning; None for ever.
         self.slow: float | None = None

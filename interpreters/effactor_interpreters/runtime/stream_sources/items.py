@@ -47,6 +47,8 @@ class Items(Iterated[Any]):
                 for item in self._here:
                     if event := pump.run.event():
                         HANDLED.set(event)  # the task of the pump may have taken it
+                        if event.span is not None:
+                            event.span.enter()
                     return item
                 pump.run.taken()()  # also those that were left out
                 self._here = await pump.more()

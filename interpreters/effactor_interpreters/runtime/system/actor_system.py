@@ -30,8 +30,9 @@ from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING
 
 if TYPE_CHECKING:
     from collections import deque
-    from collections.abc import Callable, Coroutine, Mapping
+    from collections.abc import Callable, Collection, Coroutine, Mapping
     from concurrent.futures import Executor
+    from contextvars import ContextVar
     from os import PathLike
 
     from effactor.actors._actor import Actor
@@ -82,13 +83,25 @@ class ActorSystem:
             share either. In a simulation it is kept in memory.
         renames: The classes of stored values that were renamed or moved, by their old names:
             `{"shop.Receipt": Invoice}`.
+        propagate: Context variables that follow messages and programs within this process, such
+            as the id of a request. A handler sees the values of the message's sender, also in a
+            thread. A variable that the sender has not set is unset, and so it is in hooks.
         world: The world in which the system runs; None means the running event loop.
     """
 
     # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
     @override
     def __setattr__(self, name: str, value: object) -> None:
-        if name in {"ask_timeout", "broker", "dispatchers", "renames", "slow", "store", "strategy"}:
+        if name in {
+            "ask_timeout",
+            "broker",
+            "dispatchers",
+            "renames",
+            "slow",
+            "store",
+            "strategy",
+            "propagate",
+        }:
             raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
         super().__setattr__(name, value)
 
@@ -105,11 +118,12 @@ class ActorSystem:
         broker: Broker | None = None,
         store: str | PathLike[str] | None = None,
         renames: Mapping[str, type[Any]] | None = None,
+        propagate: Collection[ContextVar[Any]] = (),
         world: World | None = None,
     ) -> None:
         """Create a system. It starts with its first actor or program."""
         settings = strategy, ask_timeout, dispatchers, slow, dead_letters, dead_letter_bytes, broker
-        self._system = System(self, name, world, *settings, store, renames)
+        self._system = System(self, name, world, *settings, store, renames, propagate)
 
     @override
     def __repr__(self) -> str:

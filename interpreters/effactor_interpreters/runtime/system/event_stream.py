@@ -44,10 +44,12 @@ class EventListener:
     listener: Callable[[Any], object]
     kinds: frozenset[type[events.SystemEvent]]
     ended: bool = False
+    at_end: Callable[[], object] = bool  #: :meta private:
 
     def cancel(self) -> None:
         """End the subscription. A second call does nothing."""
         self._events.unsubscribe(self)
+        self.at_end()
 
     def __enter__(self) -> Self:
         """Return the subscription."""
@@ -104,7 +106,7 @@ class Events:
         check_here(self._system, "subscribe")
         subscription = EventListener(self, listener, frozenset(chosen) if kinds else _ALL)
         self._subscriptions += (subscription,)
-        self._changed()
+        self.changed()
         return subscription
 
     def stream(self, *kinds: type[events.SystemEvent], capacity: int = 1000) -> EventStream:
@@ -140,9 +142,13 @@ class Events:
         check_here(self._system, "cancel")
         subscription.ended = True
         self._subscriptions = tuple(s for s in self._subscriptions if s is not subscription)
-        self._changed()
+        self.changed()
 
-    def _changed(self) -> None:
+    def changed(self) -> None:
+        """Tell the system what is wanted.
+
+        :meta private:
+        """
         self.wanted = frozenset().union(*(s.kinds for s in self._subscriptions))
         self._of_kind = {
             kind: tuple(s for s in self._subscriptions if kind in s.kinds) for kind in self.wanted

@@ -322,8 +322,8 @@ class Registry(Scheduler):
         If so, all messages travel in envelopes from now on.
         """
         self.observed: bool = observed
-        self.traced: bool = traced or self.slow is not None
-        if traced:
+        self.traced: bool = traced or self.slow is not None or bool(self.carrier)
+        if traced or self.carrier:
             for cell in list(self.cells.values()):
                 if cell.is_plain:
                     configure_later(cell)

@@ -7,7 +7,7 @@ import math
 import os
 import re
 import sys
-from contextvars import ContextVar
+from contextvars import Context, ContextVar, copy_context
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -17,7 +17,9 @@ from effactor._arguments import check_type, count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
+from effactor_interpreters.fibers.carrying import Carrier, CarryingFiber, with_spans
 from effactor_interpreters.fibers.coordination import Contents
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
@@ -28,12 +30,12 @@ from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
     from concurrent.futures import Executor
 
     from effactor.actors._ref import ActorRef
     from effactor.actors._supervision import SupervisorStrategy
-    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.spans import Tracer
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -84,6 +86,7 @@ class System(Registry):
         broker: Broker | None = None,
         store: str | os.PathLike[str] | None = None,
         renames: Mapping[str, type[Any]] | None = None,
+        propagate: Collection[ContextVar[Any]] = (),
     ) -> None:
         is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
         if not is_text or name == "" or "/" in (name or ""):
@@ -123,8 +126,27 @@ class System(Registry):
             _ = self.values  # which checks them
         self.stores_before: list[Store | None] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
+        self.carrier = Carrier(propagate)
+        self.trace_with(None)
         if store is not None:
             self.store = self.store_at("ActorSystem", store)
+
+    def trace_with(self, tracer: Tracer | None) -> None:
+        """Make spans with a tracer from now on; or none."""
+        carrier = self.carrier
+        carrier.tracer = tracer
+        self.new_fiber: Callable[[Any, Any], Fiber] = self._carrying_fiber if carrier else Fiber
+        self.new_context: Callable[[], Context] = carrier.without if carrier else copy_context
+        self.events.changed()
+        if carrier and self.subscriptions is not None:
+            self.subscriptions.broker.carrier = carrier
+
+    def _carrying_fiber(self, table: Any, owner: Any) -> Fiber:
+        carrier = self.carrier
+        table = table if carrier.tracer is None else with_spans(table, carrier.tracer)
+        # A run would change its context at its first wait, and so break the tokens of its blocks.
+        context = None if isinstance(owner, Cell) else copy_context()
+        return CarryingFiber(table, owner).carries(carrier, carrier.capture(), context)
 
     @cached_property
     def store(self) -> Store | None:

@@ -16,6 +16,7 @@ from effactor.errors import (
     Undecodable,
     Unhandled,
 )
+from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.replies import settle
 
@@ -160,7 +161,12 @@ class GroupConsumer:
             key = batch.messages[number][1]
             headers = dict(batch.headers_of(number), topic=batch.topic, key=key, lease=batch.lease)
             options = SendOptions(id=batch.id_of(number), headers=headers)
-        await self._cell.ask(message, timeout=self._subscription.lease, options=options)
+        asking = self._cell.ask(message, timeout=self._subscription.lease, options=options)
+        if (carried := getattr(batch.messages[number], "carried", None)) is None:
+            await asking
+        else:
+            with using(carried):
+                await asking
 
     def _ends(self) -> Literal[False]:
         """End the subscription: other members get the messages that are left."""

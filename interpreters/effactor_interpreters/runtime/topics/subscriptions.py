@@ -71,6 +71,7 @@ class Subscriptions:
         if broker is None:
             self.own = broker = MemoryBroker()
         self.broker: Final = broker
+        broker.carrier = system.carrier or broker.carrier
         self.others: Final[dict[str, Broker]] = {}  # of mailboxes at a server, by its address
         self.system: Final = system
         self.loops: dict[Loop, None] = {}  # over messages, outside of actors

@@ -1,0 +1,258 @@
+"""Context variables that follow messages and programs, and the spans of programs.
+
+The variables are those of `ActorSystem(propagate=...)`, and that of OpenTelemetry. An envelope has
+the values of its sender, and a fiber has its own. They are set while the handler or the fiber runs.
+
+Invariants:
+
+* A system that carries nothing makes no `CarryingFiber`, and its envelopes have no values.
+* Values are set in the context in which the code would run anyway, so all other variables behave
+  as they do without this module.
+* Python cannot unset a variable without the token of its first `set`. So where a variable must be
+  unset and is not, the code goes on in a copy of the context that lacks it.
+* A span takes no step of a fiber. So a durable run replays alike with and without spans.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import contextmanager, suppress
+from contextvars import Context, ContextVar, copy_context
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, cast, final
+
+from typing_extensions import override
+
+from effactor._quoting import class_of, quoted
+from effactor.programs._durability import current_key
+from effactor.programs._environment import Call
+from effactor.programs._names import name_of, name_of_function
+from effactor.programs._operation import Operation
+from effactor.programs._program import ExitOf, Lash, Named
+from effactor.programs._retries import Retry
+from effactor.programs._sending import Ask, AskEphemeral
+from effactor.topics._operations import Publish
+from effactor_interpreters.fibers import signals
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.frames import LASH, SPAN
+from effactor_interpreters.fibers.spans import Span
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+    from effactor_interpreters.fibers.frames import Frame
+    from effactor_interpreters.fibers.spans import Tracer
+
+A = TypeVar("A")
+Carried: TypeAlias = dict[ContextVar[Any], Any]
+"""The values of those carried variables that are set."""
+
+_UNSET: Final = object()
+
+
+@final
+class Carrier:
+    """The variables that one system carries."""
+
+    def __init__(self, named: Collection[ContextVar[Any]]) -> None:
+        given: Any = named
+        if not isinstance(given, Collection) or any(type(it) is not ContextVar for it in named):
+            raise TypeError(
+                f"ActorSystem: propagate must be a list of ContextVar objects, got {quoted(named)}"
+            )
+        self.named: Final[tuple[ContextVar[Any], ...]] = tuple(named)
+        self.tracer: Tracer | None = None
+
+    def __bool__(self) -> bool:
+        """Whether it carries anything."""
+        return bool(self.named or self.tracer)
+
+    def capture(self) -> Carried:
+        """Return the current values."""
+        found = {each: it for each in self.named if (it := each.get(_UNSET)) is not _UNSET}
+        if self.tracer is not None:
+            found[self.tracer.variable] = self.tracer.variable.get()
+        return found
+
+    def has_other_than(self, values: Carried) -> bool:
+        """Tell whether a variable is set now that is unset in *values*."""
+        return any(it not in values and it.get(_UNSET) is not _UNSET for it in self.named)
+
+    def without(self, context: Context | None = None) -> Context:
+        """Copy a context, or the current one, without the carried variables."""
+        made = Context()
+        for each, value in (copy_context() if context is None else context).items():
+            if each not in self.named and each is not (self.tracer and self.tracer.variable):
+                made.run(each.set, value)
+        return made
+
+    def bound(self, function: Callable[..., A]) -> Callable[..., A]:
+        """Return a function that runs later with the current values."""
+        return partial(copy_context().run, function) if self else function
+
+    def headers(self, values: Carried | None = None) -> dict[str, str]:
+        """Return the headers that continue the trace of *values*, or the current one."""
+        tracer = self.tracer
+        return {} if tracer is None else tracer.headers((values or {}).get(tracer.variable))
+
+    def continued(self, headers: Any, values: Carried | None = None) -> Carried:
+        """Return *values* with the trace of the headers, if these have one."""
+        tracer, values = self.tracer, values or {}
+        if tracer is None:
+            return values
+        return values | {tracer.variable: tracer.continued(headers, values.get(tracer.variable))}
+
+
+@contextmanager
+def using(values: Carried) -> Generator[None, None, None]:
+    """Set variables within the `with` block."""
+    tokens = [each.set(value) for each, value in values.items()]
+    try:
+        yield
+    finally:
+        for token in tokens:
+            with suppress(ValueError):  # a coroutine may be closed in any context
+                token.var.reset(token)
+
+
+class _Attempt(Lash[Any, Any, Any]):
+    """One attempt of a retry."""
+
+    __slots__ = ()
+
+
+def _attempts(_fiber: Any, retry: Any, frames: Frame) -> tuple[Any, Frame]:
+    numbers = count(1)
+    return retry.expand(lambda source, ended: _Attempt((source, next(numbers)), ended)), frames
+
+
+def _attempt(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
+    source, number = node.source
+    return source, fiber.in_span((LASH, node.function, frames), "attempt", attempt=number)
+
+
+def _named(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
+    return Fiber.entries[Named](fiber, node, fiber.in_span(frames, node.name))
+
+
+@final
+class CarryingFiber(Fiber):
+    """A fiber with its own values. It has spans for its program, named parts and attempts."""
+
+    __slots__ = ("carrier", "context", "is_replayed", "span", "values")
+
+    entries: ClassVar[dict[type[Any], Any]] = {
+        **Fiber.entries,
+        Named: _named,
+        Retry: _attempts,
+        _Attempt: _attempt,
+    }
+
+    def carries(
+        self,
+        carrier: Carrier,
+        values: Carried,
+        context: Context | None = None,
+        is_replayed: Callable[[], bool] = bool,
+    ) -> CarryingFiber:
+        """Give a new fiber its values, and return it."""
+        self.carrier: Carrier = carrier
+        self.values: Carried | None = values  # None while it runs, and they are set
+        self.context: Context | None = context  # in which it runs; None for that of its owner
+        self.is_replayed: Callable[[], bool] = is_replayed
+        self.span: Span | None = None  # of the operation that it waits for
+        return self
+
+    @override
+    def child(self, program: Program[Any, Any, Any], *labels: str, attached: bool = True) -> Fiber:
+        made = cast("CarryingFiber", super().child(program, *labels, attached=attached))
+        # Not always the current ones: a branch may start the next, while this fiber waits.
+        values = self.carrier.capture() if self.values is None else self.values
+        return made.carries(self.carrier, values, self.context, self.is_replayed)
+
+    def in_span(self, frames: Frame, name: str, **facts: Any) -> Frame:
+        """Begin a span, which ends with the frame that this adds."""
+        tracer = self.carrier.tracer
+        if tracer is None or self.is_replayed():
+            return frames
+        return SPAN, Span(tracer, name, **facts), frames
+
+    @override
+    def start(self, program: Any) -> Exit[Any, Any] | None:
+        return super().start(program) if self.values is None else self._carry(self._first, program)
+
+    def _first(self, program: Program[Any, Any, Any]) -> Exit[Any, Any] | None:
+        inner = program.source if type(program) is ExitOf else program
+        # These have a span of their own, and a handler's program has that of its message.
+        if not isinstance(inner, Named | Operation) and not getattr(self.owner, "is_replying", 0):
+            self.frames = self.in_span(None, f"run {name_of(program)}")
+        return super().start(program)
+
+    @override
+    def turn(self) -> Exit[Any, Any] | None:
+        return self._carry(self._next)
+
+    def _next(self) -> Exit[Any, Any] | None:
+        if self.span is not None:
+            span, self.span = self.span, None
+            span.end(*self._resumption)
+        return super().turn()
+
+    def _carry(self, step: Callable[..., A], *arguments: Any) -> A:
+        """Take a step with the fiber's values, and keep what has become of them."""
+        values, carrier = self.values or {}, self.carrier
+
+        def with_values() -> A:
+            if carrier.has_other_than(values):
+                self.context = carrier.without()
+                return self.context.run(with_values)
+            with using(values):
+                self.values = None
+                try:
+                    return step(*arguments)
+                finally:
+                    self.values = carrier.capture()
+
+        return with_values() if self.context is None else self.context.run(with_values)
+
+    @override
+    def cut_off(self) -> tuple[Frame, list[Fiber]]:
+        if self.span is not None:
+            span, self.span = self.span, None
+            span.end(outcome="abandoned")
+        return super().cut_off()
+
+
+_SPANNED: Final[dict[type[Any], Callable[[Any], tuple[str, str]]]] = {
+    Ask: lambda it: (f"ask {class_of(it.message).__name__}", "CLIENT"),
+    AskEphemeral: lambda it: (f"ask {name_of_function(it.actor)}", "CLIENT"),
+    Call: lambda it: (f"call {name_of_function(it.function)}", "INTERNAL"),
+    Publish: lambda it: (f"publish {it.topic.name}", "PRODUCER"),
+}
+
+
+def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], Any]:
+    """Return a table whose asks, calls and publications have spans."""
+
+    def perform(operation: Any, fiber: CarryingFiber) -> Any:
+        kind = class_of(operation)
+        actor = operation.ref.path if kind is Ask else None
+        span = Span(tracer, *_SPANNED[kind](operation), actor=actor, step=current_key.get())
+        try:
+            result = table[kind](operation, fiber)
+        except signals.OperationFailed as failure:
+            span.end(signals.FAILURE, failure.error)
+            raise
+        except BaseException as defect:
+            span.end(signals.DEFECT, defect)
+            raise
+        if result is signals.SUSPENDED:
+            fiber.span = span
+        else:
+            span.end()
+        return result
+
+    return table | dict.fromkeys(_SPANNED, perform)

@@ -1,0 +1,218 @@
+"""A trace goes on through brokers, hosts and durable runs."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from kafka_servers import new_name, until
+from opentelemetry import trace
+from redis_servers import new_prefix
+from temporal_servers import replay
+from traced import Traced
+
+from effactor import Actor, ActorSystem, Do, free_call, free_signal, gather, handler, program
+from effactor.interpreters import (
+    Durable,
+    KafkaBroker,
+    MemoryBroker,
+    RedisBroker,
+    RedisMailbox,
+    trace_messages,
+)
+from effactor.stream_agents import App
+from effactor.topics import Subscription, topic
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from redis_servers import RedisServer
+
+BROKERS = ["memory", *(pytest.param(it, marks=pytest.mark.slow) for it in ("redis", "kafka"))]
+
+
+@pytest.fixture(params=BROKERS)
+def connect(request: pytest.FixtureRequest) -> Callable[[], Any]:
+    if request.param == "memory":
+        shared = MemoryBroker()
+        return lambda: shared
+    server, prefix = request.getfixturevalue(f"{request.param}_server"), new_prefix()
+    if request.param == "redis":
+        return lambda: RedisBroker(server.url, prefix=prefix)
+    return lambda: KafkaBroker(server.address)
+
+
+async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callable[[], Any]) -> None:
+    traced, name, headers = Traced(), new_name(), list[Any]()
+    app = App(name, broker=connect())
+    orders, bills = (
+        app.topic(f"{name}-orders", value_type=str),
+        app.topic(f"{name}-bills", value_type=str),
+    )
+
+    @app.agent(orders)
+    async def bill(stream: Any) -> None:
+        async for order in stream.map(str.upper):
+            traced.mark(order)
+            await bills.send(order)
+
+    class Clerk(Actor[str]):
+        def subscriptions(self) -> Any:
+            return [Subscription(topic(f"{name}-bills", str), group="clerks")]
+
+        @handler
+        def file(self, message: str) -> None:
+            traced.mark(f"filed {message}")
+            headers.append(self.context.message.headers.get("traceparent"))
+
+    async with ActorSystem("clerks", broker=connect()) as system, app:
+        trace_messages(app.system, traced.provider)
+        trace_messages(system, traced.provider)
+        await system.spawn(Clerk)
+        await until(lambda: app.system._system.topics.broker.members(f"{name}-bills", "clerks"))
+        for order in "ab":
+            with traced.tracer.start_as_current_span(f"request {order}"):
+                await orders.send(order)
+        await until(lambda: len(headers) == 2)
+    assert traced.paths() == [
+        f"request {order} > process {name}-orders > {leaf}{order.upper()}"
+        for order in "ab"
+        for leaf in ("", "handle str > filed ")
+    ]
+    assert all(headers) or isinstance(connect(), MemoryBroker)
+
+
+class Echo(Actor[str]):
+    @handler
+    def echo(self, message: str) -> str:
+        return message
+
+
+async def test_asks_through_redis_continue_the_trace(redis_server: RedisServer) -> None:
+    traced, prefix = Traced(), new_prefix()
+    ours, theirs = (RedisBroker(redis_server.url, prefix=prefix) for _ in range(2))
+    async with ActorSystem("web", broker=ours) as web, ActorSystem("shop", broker=theirs) as shop:
+        trace_messages(web, traced.provider)
+        trace_messages(shop, traced.provider)
+        await shop.spawn(Echo, "echo")
+        stored = await shop.spawn(Echo, mailbox=RedisMailbox(theirs, "inbox"))
+        far = await web.get_actor(f"{redis_server.url}/shop/echo")
+        with traced.tracer.start_as_current_span("far"):
+            await far.ask("hello")
+        with traced.tracer.start_as_current_span("stored"):
+            await stored.tell("hello")
+        await until(lambda: len(traced.spans) == 4)
+    assert traced.paths() == ["far > handle str", "stored > handle str"]
+
+
+HOSTED = """
+import asyncio
+from opentelemetry import trace
+from opentelemetry.sdk.trace import SpanProcessor, TracerProvider
+from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor.interpreters import trace_messages
+from effactor.topics import topic
+
+class Printer(SpanProcessor):
+    def on_end(self, span):
+        print(span.context.span_id, span.parent and span.parent.span_id, span.name, flush=True)
+
+trace.set_tracer_provider(provider := TracerProvider())
+provider.add_span_processor(Printer())
+tracer, NEWS = trace.get_tracer("test"), topic("news", float)
+
+class Home(Actor[int | float]):
+    @handler
+    def asked(self, message: int) -> None: ...
+    @handler(topic=NEWS)
+    def published(self, message: float) -> None: ...
+
+class Far(Actor[ActorRef]):
+    @handler
+    async def work(self, home: ActorRef) -> None:
+        with tracer.start_as_current_span("own"):
+            await self.context.publish(NEWS, 1.0)
+            await home.ask(1)
+
+async def main():
+    async with ActorSystem() as system:
+        home, far = await system.spawn(Home), await system.spawn(Far, dispatcher="process")
+        trace_messages(system)
+        with tracer.start_as_current_span("request"):
+            await far.ask(home)
+
+if __name__ == "__main__":
+    asyncio.run(main())
+"""
+
+
+@pytest.mark.slow
+def test_the_trace_goes_to_a_host_and_back(tmp_path: Path) -> None:
+    (script := tmp_path / "script.py").write_text(HOSTED)
+    printed = subprocess.check_output([sys.executable, script], text=True, timeout=120)
+    rows = [line.split(" ", 2) for line in printed.splitlines()]
+    names = {number: name for number, _, name in rows}
+    assert sorted((name, names.get(parent)) for _, parent, name in rows) == [
+        ("handle ActorRef", "request"),
+        ("handle float", "own"),
+        ("handle int", "own"),
+        ("own", "handle ActorRef"),
+        ("request", None),
+    ]
+
+
+REQUEST: ContextVar[str] = ContextVar("request", default="unset")
+
+
+def reserve() -> str:
+    return REQUEST.get()
+
+
+def charge() -> bool:
+    return trace.get_current_span().is_recording()
+
+
+@program
+def checkout() -> Do[Any]:
+    request = yield from free_call(reserve).retry(1).named("before")
+    yield from free_signal("approved")
+    return request, (yield from gather([free_call(charge)]).named("after"))
+
+
+@pytest.mark.parametrize("engine", ["sqlite", pytest.param("temporal", marks=pytest.mark.slow)])
+async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
+    engine: str, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    traced, run, where = Traced(), new_name(), str(tmp_path / "shop.db")
+    if engine == "temporal":
+        where = request.getfixturevalue("temporal_server").new_url()
+    async with ActorSystem(propagate=[REQUEST]) as system:
+        trace_messages(system, traced.provider)
+        async with Durable(system, where, [checkout]) as durable:
+            REQUEST.set("r-1")
+            with traced.tracer.start_as_current_span("request"):
+                await durable.start(checkout(), id=run)
+            await until(lambda: any(span.name == "before" for span in traced.spans))
+            while "signal" not in str((await durable.status(run)).waits):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+    REQUEST.set("unset")
+    async with ActorSystem() as system:
+        trace_messages(system, traced.provider)
+        async with Durable(system, where, [checkout]) as durable:
+            await durable.signal(run, "approved")
+            seen, is_recording = await durable.run(checkout(), id=run)
+            assert await durable.check() == {}
+    if engine == "temporal":
+        await replay(where, [run], [checkout])
+    assert (seen, is_recording) == ("r-1" if engine == "sqlite" else "unset", [True])
+    assert traced.paths() == [
+        "request > start checkout > after > call charge",
+        "request > start checkout > run checkout > before > attempt > call reserve",
+        "start checkout",  # of the call that has joined the run
+    ]
+    assert ("run checkout", "UNSET", "abandoned") in traced.outcomes()

@@ -1,0 +1,70 @@
+"""`Traced`: the spans of a test. It needs OpenTelemetry's SDK, which the group `core` lacks."""
+
+from __future__ import annotations
+
+from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from opentelemetry.trace import Span
+from typing_extensions import override
+
+
+class Traced:
+    """A tracer provider, and the spans that it made."""
+
+    def __init__(self) -> None:
+        self._spans = InMemorySpanExporter()
+        self.provider = TracerProvider(shutdown_on_exit=False)
+        self.provider.add_span_processor(SimpleSpanProcessor(self._spans))
+        self.tracer = self.provider.get_tracer("test")
+        self._begun: list[Span] = []
+
+        class Begun(SpanProcessor):
+            @override
+            def on_start(_, span: Span, parent_context: object = None) -> None:  # noqa: N805  # pyright: ignore[reportSelfClsParameterName]
+                self._begun.append(span)
+
+        self.provider.add_span_processor(Begun())
+
+    @property
+    def spans(self) -> tuple[ReadableSpan, ...]:
+        """The spans that have ended."""
+        return self._spans.get_finished_spans()
+
+    def mark(self, name: str) -> None:
+        """Make a span as the code of a user does."""
+        self.tracer.start_span(name).end()
+
+    def paths(self) -> list[str]:
+        """Return `root > ... > leaf` for each leaf, sorted. All spans must have ended."""
+        assert len(self._begun) == len(self.spans)
+        by_id = {span.context.span_id: span for span in self.spans if span.context}
+        parents = {span.parent.span_id for span in self.spans if span.parent}
+
+        def path(span: ReadableSpan | None) -> str:
+            if span is None or span.parent is None:
+                return "another" if span is None else span.name
+            return f"{path(by_id.get(span.parent.span_id))} > {span.name}"
+
+        return sorted(path(span) for number, span in by_id.items() if number not in parents)
+
+    def outcomes(self) -> list[tuple[str, str, object]]:
+        """Return the name, the status and the outcome of each span, in the order of their ends."""
+        return [
+            (it.name, it.status.status_code.name, (it.attributes or {}).get("effactor.outcome"))
+            for it in self.spans
+        ]
+
+    def tree(self) -> list[str]:
+        """Return `name of the span < name of its parent`, in the order of their ends."""
+        done = self._spans.get_finished_spans()
+        names = {span.context.span_id: span.name for span in done if span.context is not None}
+        return [
+            span.name + (f" < {names.get(span.parent.span_id, 'another')}" if span.parent else "")
+            for span in done
+        ]
+
+    def statuses(self) -> list[tuple[str, str | None, int]]:
+        """Return the status of each span, and how many exceptions it has."""
+        done = self._spans.get_finished_spans()
+        return [(s.status.status_code.name, s.status.description, len(s.events)) for s in done]
