@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type, count, number
+from effactor._arguments import check_callable, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
     from effactor.schedules._schedule import Schedule
     from effactor.stream_agents._streams import StreamT
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
@@ -64,6 +65,8 @@ class App:
         lease: Seconds that a worker may take for an event. After that, another worker gets the
             event too, and changes and outputs of the first worker can be discarded.
         renames: The classes of events that were renamed, by their old names, as for `ActorSystem`.
+        on_system: A function that is called with the app's `ActorSystem` before its first use, such
+            as `trace_messages`.
     """
 
     def __init__(
@@ -75,12 +78,15 @@ class App:
         value_serializer: Any = "json",
         lease: float = 60.0,
         renames: Mapping[str, type[Any]] | None = None,
+        on_system: Callable[[ActorSystem], object] | None = None,
     ) -> None:
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
             what = "1 to 100 letters, digits or any of . _ - : =, because topics are named after it"
             raise ValueError(f"App: id must be {what}, got {quoted(id)}")
         check_type("App", "broker", broker, Broker | str | None, "a Broker or its URL")
+        check_callable("App", "on_system", on_system, "a function", optional=True)
         self.id: Final = id
+        self.on_system: Final = on_system
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
         self.lease: Final = number("App", "lease", lease, above=True)

@@ -31,6 +31,8 @@ class AppSystem:
         imported("App", "msgspec", "msgspec", "topics")
         self.system: Final = system_of(ActorSystem(app.id, broker=broker, renames=app.renames))
         self.system.bind()
+        if app.on_system is not None:
+            app.on_system(self.system.public)
         self.has_begun: bool = False  # if not, it only asks others
         self.is_stopping: bool = False
         self.longest_pause: float = inf  # between two tries of an event

@@ -49,7 +49,8 @@ def connect(request: pytest.FixtureRequest) -> Callable[[], Any]:
 
 async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callable[[], Any]) -> None:
     traced, name, headers = Traced(), new_name(), list[Any]()
-    app = App(name, broker=connect())
+    broker = connect()
+    app = App(name, broker=connect(), on_system=lambda it: trace_messages(it, traced.provider))
     orders, bills = (
         app.topic(f"{name}-orders", value_type=str),
         app.topic(f"{name}-bills", value_type=str),
@@ -59,7 +60,7 @@ async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callabl
     async def bill(stream: Any) -> None:
         async for order in stream.map(str.upper):
             traced.mark(order)
-            await bills.send(order)
+            await bills.send(value=order)
 
     class Clerk(Actor[str]):
         def subscriptions(self) -> Any:
@@ -70,21 +71,20 @@ async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callabl
             traced.mark(f"filed {message}")
             headers.append(self.context.message.headers.get("traceparent"))
 
-    async with ActorSystem("clerks", broker=connect()) as system, app:
-        trace_messages(app.system, traced.provider)
+    async with ActorSystem("clerks", broker=broker) as system, app:
         trace_messages(system, traced.provider)
         await system.spawn(Clerk)
-        await until(lambda: app.system._system.topics.broker.members(f"{name}-bills", "clerks"))
+        await broker.start()  # the group exists after it
         for order in "ab":
             with traced.tracer.start_as_current_span(f"request {order}"):
-                await orders.send(order)
+                await orders.send(value=order)
         await until(lambda: len(headers) == 2)
     assert traced.paths() == [
         f"request {order} > process {name}-orders > {leaf}{order.upper()}"
         for order in "ab"
         for leaf in ("", "handle str > filed ")
     ]
-    assert all(headers) or isinstance(connect(), MemoryBroker)
+    assert all(headers) or isinstance(broker, MemoryBroker)
 
 
 class Echo(Actor[str]):
@@ -124,7 +124,7 @@ class Printer(SpanProcessor):
 
 trace.set_tracer_provider(provider := TracerProvider())
 provider.add_span_processor(Printer())
-tracer, NEWS = trace.get_tracer("test"), topic("news", float)
+NEWS = topic("news", float)
 
 class Home(Actor[int | float]):
     @handler
@@ -135,15 +135,15 @@ class Home(Actor[int | float]):
 class Far(Actor[ActorRef]):
     @handler
     async def work(self, home: ActorRef) -> None:
-        with tracer.start_as_current_span("own"):
-            await self.context.publish(NEWS, 1.0)
+        with trace.get_tracer("test").start_as_current_span("own"):
+            await self.context.system.publish(NEWS, 1.0)
             await home.ask(1)
 
 async def main():
     async with ActorSystem() as system:
         home, far = await system.spawn(Home), await system.spawn(Far, dispatcher="process")
         trace_messages(system)
-        with tracer.start_as_current_span("request"):
+        with trace.get_tracer("test").start_as_current_span("request"):
             await far.ask(home)
 
 if __name__ == "__main__":

@@ -321,7 +321,9 @@ class _Log:
         text = "the topic %s is full, and a sender has waited 10 s for the group %s"
         logging.getLogger("effactor.topics").warning(text, name, ", ".join(slow))
 
-    def add(self, number: int, message: Any, key: Key | None, carried: Carried | None = None) -> None:
+    def add(
+        self, number: int, message: Any, key: Key | None, carried: Carried | None = None
+    ) -> None:
         """Keep a message in a partition."""
         entry = message, key
         if carried is not None:
