@@ -114,14 +114,16 @@ class _Life(SimulatedWorld):
         """Record the steps that *durable* begins, and in *local* those that cannot travel."""
         travel = Travel(durable._programs)
 
-        def perform(key: str, step: Any, real: Any = durable._parts.performer.perform) -> Any:
+        def perform(
+            key: str, step: Any, trace: Any, real: Any = durable._parts.performer.perform
+        ) -> Any:
             text = self.steps_begun[key.split("/", 2)[2]] = shown(step)
             self.note("io", "/run", "/run", text)
             try:
                 travel.dumps(step)
             except Unencodable as error:
                 local.setdefault(error.reason, Unencodable(text, error.reason))
-            return real(key, step)
+            return real(key, step, trace)
 
         self.durable, vars(durable._parts.performer)["perform"] = durable, perform
 
