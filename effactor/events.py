@@ -7,6 +7,7 @@ handling. So you can find the cause of each message.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
@@ -44,8 +45,6 @@ class SystemEvent:
         at: The time, in seconds on the clock of the system's event loop.
     """
 
-    __slots__ = ("at",)
-
     at: float
 
     @property
@@ -58,6 +57,7 @@ class SystemEvent:
         return f"<{type(self).__name__} {self.target} at {self.at:g}>"
 
 
+@dataclass(eq=False, repr=False)
 class MessageEvent(SystemEvent):
     """Base class of events of messages.
 
@@ -66,12 +66,9 @@ class MessageEvent(SystemEvent):
         message: The message.
     """
 
-    __slots__ = ("envelope", "message")
-
-    def __init__(self, envelope: Envelope, message: Any, at: float) -> None:
-        self.envelope: Envelope = envelope
-        self.message: Any = message
-        self.at: float = at
+    envelope: Envelope
+    message: Any
+    at: float
 
     @property
     @override
@@ -106,17 +103,14 @@ class MessageEvent(SystemEvent):
 class Sent(MessageEvent):
     """A message was sent."""
 
-    __slots__ = ()
-
 
 @final
 class Delivered(MessageEvent):
     """A handler started to handle a message."""
 
-    __slots__ = ()
-
 
 @final
+@dataclass(eq=False, repr=False)
 class Replied(MessageEvent):
     """A handler returned without an exception.
 
@@ -124,16 +118,11 @@ class Replied(MessageEvent):
         reply: The result of the handler. It is ignored if the message was sent with `tell`.
     """
 
-    __slots__ = ("reply",)
-
-    def __init__(self, envelope: Envelope, message: Any, at: float, reply: Any) -> None:
-        self.envelope: Envelope = envelope
-        self.message: Any = message
-        self.at: float = at
-        self.reply: Any = reply
+    reply: Any
 
 
 @final
+@dataclass(eq=False, repr=False)
 class HandlerRaised(MessageEvent):
     """A handler raised an exception.
 
@@ -141,8 +130,6 @@ class HandlerRaised(MessageEvent):
         error: The exception.
         declared: Whether the message declares it. Then it is a reply, and no sign of a defect.
     """
-
-    __slots__ = ("declared", "error")
 
     def __init__(
         self, envelope: Envelope, message: Any, at: float, error: BaseException, *, declared: bool
@@ -153,6 +140,7 @@ class HandlerRaised(MessageEvent):
 
 
 @final
+@dataclass(eq=False, repr=False)
 class Dropped(MessageEvent):
     """A message was not handled: middleware or the mailbox dropped it, or its time limit was over.
 
@@ -160,21 +148,15 @@ class Dropped(MessageEvent):
         error: The reason.
     """
 
-    __slots__ = ("error",)
-
-    def __init__(self, envelope: Envelope, message: Any, at: float, error: BaseException) -> None:
-        super().__init__(envelope, message, at)
-        self.error: BaseException = error
+    error: BaseException
 
 
+@dataclass(eq=False, repr=False)
 class ActorEvent(SystemEvent):
     """Base class of events of actors."""
 
-    __slots__ = ("_target",)
-
-    def __init__(self, target: str, at: float) -> None:
-        self._target = target
-        self.at: float = at
+    _target: str
+    at: float
 
     @property
     @override
@@ -187,10 +169,9 @@ class ActorEvent(SystemEvent):
 class Started(ActorEvent):
     """An actor has started: its `on_started` has finished."""
 
-    __slots__ = ()
-
 
 @final
+@dataclass(eq=False, repr=False)
 class SpawnFailed(ActorEvent):
     """An actor did not start.
 
@@ -198,14 +179,11 @@ class SpawnFailed(ActorEvent):
         error: The exception of its `on_started`.
     """
 
-    __slots__ = ("error",)
-
-    def __init__(self, target: str, at: float, error: BaseException) -> None:
-        super().__init__(target, at)
-        self.error: BaseException = error
+    error: BaseException
 
 
 @final
+@dataclass(eq=False, repr=False)
 class Restarted(ActorEvent):
     """An actor has restarted with a new instance.
 
@@ -213,14 +191,11 @@ class Restarted(ActorEvent):
         error: The exception that caused the restart.
     """
 
-    __slots__ = ("error",)
-
-    def __init__(self, target: str, at: float, error: BaseException) -> None:
-        super().__init__(target, at)
-        self.error: BaseException = error
+    error: BaseException
 
 
 @final
+@dataclass(eq=False, repr=False)
 class Stopped(ActorEvent):
     """An actor has stopped.
 
@@ -228,14 +203,11 @@ class Stopped(ActorEvent):
         reason: The reason, as text.
     """
 
-    __slots__ = ("reason",)
-
-    def __init__(self, target: str, at: float, reason: str) -> None:
-        super().__init__(target, at)
-        self.reason: str = reason
+    reason: str
 
 
 @final
+@dataclass(eq=False, repr=False)
 class DeadLettered(ActorEvent):
     """A message sent with `tell` was not handled.
 
@@ -244,9 +216,5 @@ class DeadLettered(ActorEvent):
         reason: The reason, as text.
     """
 
-    __slots__ = ("message", "reason")
-
-    def __init__(self, target: str, at: float, message: Any, reason: str) -> None:
-        super().__init__(target, at)
-        self.message: Any = message
-        self.reason: str = reason
+    message: Any
+    reason: str

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections import OrderedDict
-from dataclasses import dataclass
+from collections import Counter, OrderedDict, defaultdict
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
@@ -144,7 +144,7 @@ class Timing:
 
     Attributes:
         count: Number of handled messages, failed ones included.
-        failed: Number of messages whose handler raised an exception.
+        failed: Number of messages whose handler raised an exception, declared or not.
         total: Sum of the durations, in seconds.
         longest: The longest duration, in seconds.
         buckets: Number of messages by duration. The key is the upper bound of a bucket, in seconds.
@@ -189,40 +189,27 @@ class Timing:
         return self.longest
 
 
+@dataclass(slots=True)
 class _Counts:
-    __slots__ = ("buckets", "count", "failed", "longest", "total")
-
-    def __init__(self) -> None:
-        self.count = 0
-        self.failed = 0
-        self.total = 0.0
-        self.longest = 0.0
-        self.buckets: dict[int, int] = {}
+    failed: int = 0
+    total: float = 0.0
+    longest: float = 0.0
+    buckets: Counter[float] = field(default_factory=Counter[float])  # by their upper bounds
 
     def add(self, seconds: float, *, failed: bool) -> None:
-        self.count += 1
         self.failed += failed
         self.total += seconds
         self.longest = max(self.longest, seconds)
-        # Bucket 0 holds what takes no time, as most does in virtual time.
-        bucket = 0
+        bound = 0.0  # of what takes no time, as most does in virtual time
         if seconds > _LEAST:
-            bucket = max(1, math.ceil(math.log(seconds / _LEAST) / _GROWTH))
-        self.buckets[bucket] = self.buckets.get(bucket, 0) + 1
+            bound = _LEAST * math.exp(_GROWTH * math.ceil(math.log(seconds / _LEAST) / _GROWTH))
+        self.buckets[bound] += 1
 
     def value(self) -> Timing:
-        bounds = sorted(self.buckets.items())
+        count, buckets = self.buckets.total(), tuple(sorted(self.buckets.items()))
         return Timing(
-            count=self.count,
-            failed=self.failed,
-            total=self.total,
-            longest=self.longest,
-            buckets=tuple((_bound(bucket), count) for bucket, count in bounds),
+            count=count, failed=self.failed, total=self.total, longest=self.longest, buckets=buckets
         )
-
-
-def _bound(bucket: int) -> float:
-    return _LEAST * math.exp(_GROWTH * bucket) if bucket else 0.0
 
 
 @final
@@ -260,17 +247,12 @@ class TimingMiddleware(Middleware):
                 self._add(ctx.actor_ref.path, message, clock() - begun, failed=failed)
 
     def _add(self, path: str, message: object, seconds: float, *, failed: bool) -> None:
-        kinds = self._actors.get(path)
-        if kinds is None:
-            kinds = self._actors[path] = {}
+        if path not in self._actors:
+            self._actors[path] = defaultdict(_Counts)
             if len(self._actors) > self._keep:
                 self._actors.popitem(last=False)
-        else:
-            self._actors.move_to_end(path)
-        counts = kinds.get(type(message))
-        if counts is None:
-            counts = kinds[type(message)] = _Counts()
-        counts.add(seconds, failed=failed)
+        self._actors.move_to_end(path)
+        self._actors[path][type(message)].add(seconds, failed=failed)
 
     def snapshot(self) -> dict[str, dict[type[Any], Timing]]:
         """Return the current data.

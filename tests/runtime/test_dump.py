@@ -144,7 +144,7 @@ def test_each_branch_and_fork_of_a_program_has_its_line_and_its_time(who: str) -
         await end(sim.system, task)
         return text
 
-    text = simulate(scenario).value
+    text = str(simulate(scenario).value)
     name = re.escape(who) + r"( \(.*\))? waits for "
     assert re.search(rf"{who} \(.*stock.*/sim/back \(Get\) for 4.0 s {at('part')} part\n", text)
     assert re.search(rf"{name}call log_in for 5.0 s {at('both')} checkout\n", text)
@@ -198,7 +198,7 @@ def ask_for_ever(ref: ActorRef[Any]) -> Program[None, Any]:
 
 
 class Blocking(Actor[Any]):
-    def on_receive(self, message: tuple[threading.Event, threading.Event]) -> None:
+    def on_receive(self, message: Any) -> None:
         _ = message[0].set(), message[1].wait(60)  # blocks
 
 
@@ -222,7 +222,7 @@ def test_a_handler_on_a_host_waits_for_its_host() -> None:
         await end(sim.system)
         return text
 
-    assert "/far waits for its host for 3.0 s" in simulate(scenario).value
+    assert "/far waits for its host for 3.0 s" in str(simulate(scenario).value)
 
 
 async def test_a_handler_that_reads_a_socket_is_shown() -> None:

@@ -34,12 +34,13 @@ from contextlib import suppress
 from enum import Enum
 from inspect import isawaitable
 from itertools import islice
+from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._arguments import seconds
 from effactor.actors._stopping import When, check_shutdown_mode
 from effactor.errors import ActorStopped
-from effactor_interpreters.fibers.frames import branches_of
+from effactor_interpreters.fibers.frames import leaves
 from effactor_interpreters.runtime.dispatch.suspension import leave_behind
 from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import end_back_off, stop_idle
@@ -54,7 +55,6 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import StopManner
     from effactor.actors._stopping import ShutdownManner, ShutdownMode
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer, World
@@ -374,16 +374,5 @@ def _awaits(driver: Any, task: Any) -> bool:
     if waiting is None:  # a real task runs the handler, and knows what it waits for
         waiting = getattr(getattr(driver, "task", None), "_fut_waiter", None)
     if isinstance(waiting, ProgramWait):
-        return _calls(waiting.fiber, task)
+        return any(getattr(it, "task", None) is task for it in leaves([waiting.fiber], maxsize))
     return waiting is task or task in getattr(waiting, "_children", ())
-
-
-def _calls(fiber: Fiber, task: Any) -> bool:
-    """Tell whether a program, or a branch of it, waits for *task*."""
-    left = [fiber]
-    while left:
-        pending = left.pop().pending
-        if getattr(pending, "task", None) is task:
-            return True
-        left += branches_of(pending)
-    return False

@@ -71,7 +71,7 @@ def _rows(system: System, cells: list[Cell], running: FrameType | None) -> Itera
     if here:
         yield "the event loop runs", here, None
     routees = [each for cell in cells if cell.leads is not None for each in [*cell.leads.routees]]
-    for cell in dict.fromkeys(cells + routees):
+    for cell in dict.fromkeys([*cells, *routees]):
         if cell.state == RUNNING:
             yield f"{cell.ref.path} runs", here, None
         elif (driver := cell.driver) is not None:
@@ -98,7 +98,7 @@ def _handler(cell: Cell, driver: Any, threads: dict[int, FrameType]) -> Iterator
         does = "waits for its host"
     elif (work := getattr(cell.cold_state_made, "thread", None)) is not None:
         # The executor's frame that runs the work has it as `self.future`.
-        frames = next((it for it in map(_stack, threads.values()) if _runs(it, work)), [])
+        frames = next((it for it in map(_stack, threads.values()) if _runs(it, work)), frames)
         does = "runs in a thread" if work.running() else "waits for a free thread"
     yield f"{who} {does}", _place(frames), getattr(driver, "since", None)
 
