@@ -17,10 +17,8 @@ from effactor._arguments import check_type, count, seconds
 from effactor._lazy import public_names
 from effactor._quoting import quoted
 from effactor.agents._system import AHEAD, AgentSystem
-from effactor.flow._arguments import is_flow
-from effactor.flow._concurrency import at_least
-from effactor.flow._flow import Flow
-from effactor.flow._loops import agent, pure
+from effactor.flow._constructors import agent, at_least, pure
+from effactor.flow._flow import Flow, is_flow
 from effactor.programs._typevars import In, Out, R, T
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from effactor._arguments import count as a_count
 from effactor.agents._agent import AgentActor, check_agent
 from effactor.agents._run import AgentRun
 from effactor.agents._task import Task
-from effactor.flow._arguments import a_flow, a_function
+from effactor.flow._flow import a_flow, a_function
 from effactor.programs._operation import check_spawn
 from effactor.programs._typevars import In, M, Out
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of

@@ -12,10 +12,10 @@ import click
 import effactor.cli._console as console
 from effactor.cli._console import FINE, FOUND, WrongInput
 from effactor.cli._targets import load_module
-from effactor.flow import BadFlow
+from effactor.flow import BadFlow, to_json, to_mermaid, to_yaml
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
-from effactor.flow._serialization.schema import schema
+from effactor.flow._serialization.writing import schema
 from effactor.programs._typevars import A
 
 if TYPE_CHECKING:
@@ -92,8 +92,8 @@ def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", 
         found = _read(file, modules, from_json if _is_json(file) else from_yaml)
     except BadFlow as error:
         raise WrongInput(f"{file}: {error.problems[0]}") from None
-    write = found.to_yaml if form == "yaml" else found.to_json
-    text = found.to_mermaid() if form == "mermaid" else write(_registry(modules))
+    write = to_yaml if form == "yaml" else to_json
+    text = to_mermaid(found) if form == "mermaid" else write(found, _registry(modules))
     console.document(text.rstrip("\n"))
     return FINE
 

@@ -8,14 +8,17 @@ from effactor.flow._flow import Flow
 # isort: split
 from effactor._lazy import public_names
 from effactor.flow._checking import Problem, check
-from effactor.flow._concurrency import (
+from effactor.flow._constructors import (
+    agent,
     at_least,
     broadcast,
     first_success,
+    loop,
+    loop_with_state,
+    pure,
     race,
     zip_all,
 )
-from effactor.flow._loops import agent, loop, loop_with_state, pure
 from effactor.flow._nodes import (
     BadFlow,
     Continue,
@@ -32,8 +35,7 @@ if TYPE_CHECKING:
     from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
     from effactor.flow._serialization.names import Registry
     from effactor.flow._serialization.reading import from_dict
-    from effactor.flow._serialization.schema import schema
-    from effactor.flow._serialization.writing import to_dict
+    from effactor.flow._serialization.writing import schema, to_dict
 
 
 __all__ = [
@@ -74,7 +76,7 @@ _HOMES = {
     "from_dict": "effactor.flow._serialization.reading",
     "from_json": "effactor.flow._serialization.json_yaml",
     "from_yaml": "effactor.flow._serialization.json_yaml",
-    "schema": "effactor.flow._serialization.schema",
+    "schema": "effactor.flow._serialization.writing",
     "to_dict": "effactor.flow._serialization.writing",
     "to_json": "effactor.flow._serialization.json_yaml",
     "to_mermaid": "effactor.flow._mermaid",

@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Generator
 from dataclasses import dataclass
+from types import GenericAlias
 from typing import TYPE_CHECKING, Any, TypeAlias, final, get_args, get_origin, get_type_hints
 
 from typing_extensions import override
@@ -17,16 +18,13 @@ import effactor._type_hints as type_hints
 import effactor.flow._nodes as nodes
 from effactor._type_hints import union
 from effactor.agents._agent import AgentActor, types_of
-from effactor.flow._arguments import a_flow, is_flow
-from effactor.flow._chains import as_read, before, inner_first, numbered
+from effactor.flow._flow import Flow, a_flow, is_flow
 from effactor.flow._nodes import Continue, Done
-from effactor.flow._step_table import STEP_NAMES
+from effactor.flow._step_table import STEP_NAMES, as_read, inner_first, numbered
 from effactor.flow.quorum import QuorumResult
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-
-    from effactor.flow._flow import Flow
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,12 +80,6 @@ def _hints(function: Any) -> dict[str, Any]:
         return get_type_hints(function)
     except Exception:  # whatever an annotation does that cannot be evaluated here
         return {}
-
-
-def a_tuple(*kinds: Any) -> Any:
-    """Return the type of a tuple of values of these types."""
-    make: Any = tuple
-    return make[kinds]
 
 
 def parts_of(kind: Any) -> tuple[Any, ...]:
@@ -206,31 +198,22 @@ class Checking:
             case nodes.Pure():
                 return of_function(node.function)
             case nodes.Zip():
-                (one, first), (other, second) = self._at(node.left), self._at(node.right)
-                return Halves(one, other), a_tuple(first, second)
-            case nodes.ZipAll():
-                every = [self._at(flow) for flow in node.flows]
-                return Each(tuple(takes for takes, _ in every)), list
-            case nodes.Broadcast() | nodes.Race() | nodes.FirstSuccess() | nodes.AtLeast():
-                return self._parallel(node)
+                (one, first), (other, second) = self._at(node.source), self._at(node.right)
+                return Halves(one, other), GenericAlias(tuple, (first, second))
+            case _ if hasattr(node, "flows"):
+                takers, answers = zip(*map(self._at, node.flows), strict=True)
+                if isinstance(node, nodes.ZipAll):
+                    return Each(takers), list
+                kinds = {nodes.Broadcast: GenericAlias(tuple, answers), nodes.AtLeast: QuorumResult}
+                return Shared(takers), kinds.get(node.__class__) or union(answers)
             case nodes.Loop() | nodes.LoopWithState():
                 return self._loop(node, place)
             case nodes.FallbackTo():
                 (takes, given), (accepts, answer) = self._at(node.source), self._at(node.fallback)
                 return Shared((takes, accepts)), union((given, answer))
             case _:
-                takes, given = self._at(before(node))
+                takes, given = self._at(node.source)
                 return takes, self._step(node, place, given)
-
-    def _parallel(self, node: Any) -> Types:
-        every = [self._at(flow) for flow in node.flows]
-        takes = Shared(tuple(takes for takes, _ in every))
-        answers = tuple(answers for _, answers in every)
-        if isinstance(node, nodes.Broadcast):
-            return takes, a_tuple(*answers)
-        if isinstance(node, nodes.AtLeast):
-            return takes, QuorumResult
-        return takes, union(answers)
 
     def _step(self, node: Any, place: str, given: Any) -> Any:
         """Check a step that gets the output of the flow before it, and return its output type."""

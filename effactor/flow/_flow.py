@@ -7,19 +7,22 @@ converts it to a program, which runs in every interpreter. Flows compose as arro
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Generic, overload
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final, Generic, overload
 
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
-from effactor._arguments import count, number
+from effactor._arguments import check_type, count, number
+from effactor._quoting import quoted
+from effactor.agents._agent import AgentActor
 from effactor.programs._retries import checked_schedule
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable
 
-    from effactor.flow._checking import Problem
-    from effactor.flow._serialization.names import Names
+    from typing_extensions import TypeIs
+
     from effactor.programs._program import Program
     from effactor.schedules._schedule import Schedule
 
@@ -311,44 +314,78 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return semantics.program_of(self, input)
 
-    # ------------------------------------------------------------ seen and written
 
-    def problems(self) -> tuple[Problem, ...]:
-        """Find type errors; see `effactor.flow.check`."""
-        from effactor.flow._checking import check
+def _frozen(flow: object, name: str) -> str:
+    return f"cannot change {name} of a {type(flow).__name__}: flows are immutable; create a new one"
 
-        return check(self)
 
-    def to_dict(self, registry: Names | None = None) -> dict[str, Any]:
-        """Write this flow as a dictionary; see `effactor.flow.to_dict`."""
-        from effactor.flow._serialization.writing import to_dict
+INSTEAD: Final = {
+    "pure": "agent",
+    "map": "flat_map",
+    "flat_map": "flat_map",
+    "filter": "guard",
+    "and_then": "tap",
+    "recover": "recover_with",
+}
+"""Of methods that take a function: the one that does the same with an agent or a flow."""
 
-        return to_dict(self, registry)
 
-    def to_json(self, registry: Names | None = None) -> str:
-        """Write this flow as JSON; see `effactor.flow.to_json`."""
-        from effactor.flow._serialization.json_yaml import to_json
+def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
+    """Return whether *value* is a flow."""
+    return isinstance(value, Flow)
 
-        return to_json(self, registry)
 
-    def to_yaml(self, registry: Names | None = None) -> str:
-        """Write this flow as YAML; see `effactor.flow.to_yaml`."""
-        from effactor.flow._serialization.json_yaml import to_yaml
+def is_agent(value: object) -> bool:
+    """Return whether *value* is an agent's class."""
+    return isinstance(value, type) and issubclass(value, AgentActor)
 
-        return to_yaml(self, registry)
 
-    def to_mermaid(self) -> str:
-        """Draw this flow as a Mermaid flowchart; see `effactor.flow.to_mermaid`."""
-        from effactor.flow._mermaid import to_mermaid
+def a_flow(where: str, argument: str, value: Any) -> Flow[Any, Any]:
+    """Return *value* if it is a flow."""
+    if is_flow(value):
+        return value
+    hint = ""
+    if is_agent(value):
+        hint = f"; write agent({value.__name__})"
+    elif callable(value):
+        hint = f"; write pure({value.__name__ if isinstance(value, type) else 'function'})"
+    raise TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")
 
-        return to_mermaid(self)
+
+def a_function(where: str, argument: str, value: Any, result: str) -> Any:
+    """Return *value* if it is a function; *result* says in words what it must return."""
+    if callable(value) and not is_agent(value):
+        return value
+    hint = ""
+    if where in INSTEAD and is_flow(value):
+        hint = f"; {INSTEAD[where]} takes a flow"
+    elif where in INSTEAD and is_agent(value):
+        made = f"agent({value.__name__})"
+        hint = f"; write {made if where == 'pure' else f'{INSTEAD[where]}({made})'}"
+    raise TypeError(
+        f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}{hint}"
+    )
+
+
+def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]], ...]:
+    """Return the pairs of a mapping of types to flows."""
+    check_type("branch", "mapping", mapping, Mapping, "a dict of types and flows")
+    if not mapping:
+        raise ValueError("branch: mapping must not be empty")
+    pairs: list[tuple[type[Any], Flow[Any, Any]]] = []
+    for kind, flow in mapping.items():
+        check_type("branch", "the keys of mapping", kind, type, "types")
+        try:
+            isinstance(None, kind)
+        except TypeError as error:
+            raise TypeError(
+                f"branch: the keys of mapping must be types for isinstance, got {quoted(kind)}: "
+                f"{error}"
+            ) from None
+        pairs.append((kind, a_flow("branch", f"mapping[{kind.__name__}]", flow)))
+    return tuple(pairs)
 
 
 # At the end, because these modules need `Flow`.
 import effactor.flow._nodes as nodes  # noqa: E402
 import effactor.flow._semantics as semantics  # noqa: E402
-from effactor.flow._arguments import a_flow, a_function, cases  # noqa: E402
-
-
-def _frozen(flow: object, name: str) -> str:
-    return f"cannot change {name} of a {type(flow).__name__}: flows are immutable; create a new one"

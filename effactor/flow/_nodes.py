@@ -14,7 +14,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.errors import EffactorError, with_fields
-from effactor.flow._flow import Flow, I_contra, O_co
+from effactor.flow._flow import Flow
 from effactor.flow._step_table import step
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class Done(Generic[A_co]):
 
 # Not in the table of steps: an agent is written as its name alone.
 @dataclass(slots=True, eq=False, repr=False)
-class Agent(Flow[I_contra, O_co]):
+class Agent(Flow[Any, Any]):
     """Run a new *agent* for a task; *time_limit* is in seconds, None for no limit."""
 
     agent: Callable[[], Actor[Any]]
@@ -64,42 +64,42 @@ class Agent(Flow[I_contra, O_co]):
 
 
 @step("pure", "Applies a function to the input")
-class Pure(Flow[I_contra, O_co]):
+class Pure(Flow[Any, Any]):
     """Apply *function* to the input."""
 
     function: Callable[[Any], Any]
 
 
 @step("zip_all", "Runs flows concurrently, each with its own input")
-class ZipAll(Flow[I_contra, O_co]):
+class ZipAll(Flow[Any, Any]):
     """Run *flows* concurrently, each with an input of its own."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("broadcast", "Runs flows concurrently with the same input")
-class Broadcast(Flow[I_contra, O_co]):
+class Broadcast(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, and return all outputs."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("race", "Returns the output or failure of the first flow that ends")
-class Race(Flow[I_contra, O_co]):
+class Race(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, and end as the first of them to end does."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("first_success", "Returns the first successful output")
-class FirstSuccess(Flow[I_contra, O_co]):
+class FirstSuccess(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, until one of them succeeds."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("at_least", "Requires a number of successful flows")
-class AtLeast(Flow[I_contra, O_co]):
+class AtLeast(Flow[Any, Any]):
     """Run *flows* concurrently with the same input; *needed* of them have to succeed."""
 
     needed: int
@@ -107,7 +107,7 @@ class AtLeast(Flow[I_contra, O_co]):
 
 
 @step("loop", "Repeats a flow until Done")
-class Loop(Flow[I_contra, O_co]):
+class Loop(Flow[Any, Any]):
     """Run *body* repeatedly with the value of each `Continue`, until it returns `Done`."""
 
     body: Flow[Any, Any]
@@ -115,7 +115,7 @@ class Loop(Flow[I_contra, O_co]):
 
 
 @step("loop_with_state", "Repeats a flow until Done, with a state")
-class LoopWithState(Flow[I_contra, O_co]):
+class LoopWithState(Flow[Any, Any]):
     """Like `Loop`, with a state that each round passes to the next."""
 
     body: Flow[Any, Any]
@@ -123,142 +123,138 @@ class LoopWithState(Flow[I_contra, O_co]):
     max_iter: int
 
 
-@step("zip", "Runs another flow concurrently with the steps before")
-class Zip(Flow[I_contra, O_co]):
-    """Run *left* and *right* at once: each with its half of a pair, or both with the input."""
+@dataclass(slots=True, eq=False, repr=False)
+class Method(Flow[Any, Any]):
+    """A step that a method of the flow *source* makes. It is written after that flow."""
 
-    left: Flow[Any, Any]
+    source: Flow[Any, Any]
+
+
+class Following(Method):
+    """A step that runs after *source*, with its output."""
+
+    __slots__ = ()
+
+
+@step("zip", "Runs another flow concurrently with the steps before")
+class Zip(Method):
+    """Run *source* and *right* at once: each with its half of a pair, or both with the input."""
+
     right: Flow[Any, Any]
 
 
 @step("map", "Applies a function to the output")
-class Map(Flow[I_contra, O_co]):
+class Map(Following):
     """Apply *function* to the output of *source*."""
 
-    source: Flow[Any, Any]
     function: Callable[[Any], Any]
 
 
 @step("flat_map", "Continues with a flow, or with the flow that a function returns")
-class FlatMap(Flow[I_contra, O_co]):
-    """Pass the output of *first* to *next*: a flow, or a function that returns a flow."""
+class FlatMap(Following):
+    """Pass the output of *source* to *next*: a flow, or a function that returns a flow."""
 
-    first: Flow[Any, Any]
     next: Flow[Any, Any] | Callable[[Any], Any]
 
 
 @step("branch", "Continues with the flow for the type of the output")
-class Branch(Flow[I_contra, O_co]):
+class Branch(Following):
     """Continue with the first flow of *mapping* whose type matches the output of *source*."""
 
-    source: Flow[Any, Any]
     mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...]
 
 
 @step("branch_on", "Continues with one of two flows")
-class BranchOn(Flow[I_contra, O_co]):
+class BranchOn(Following):
     """Continue with *then* if *predicate* is true for the output of *source*, else *otherwise*."""
 
-    source: Flow[Any, Any]
     predicate: Callable[[Any], Any]
     then: Flow[Any, Any]
     otherwise: Flow[Any, Any]
 
 
 @step("recover", "Returns another output after a failure")
-class Recover(Flow[I_contra, O_co]):
+class Recover(Method):
     """If *source* fails, return the result of *handler* for the exception."""
 
-    source: Flow[Any, Any]
     handler: Callable[[Any], Any]
 
 
 @step("recover_with", "Runs a flow with the exception after a failure")
-class RecoverWith(Flow[I_contra, O_co]):
+class RecoverWith(Method):
     """If *source* fails, run the flow *handler* with the exception."""
 
-    source: Flow[Any, Any]
     handler: Flow[Any, Any]
 
 
 @step("fallback_to", "Runs a flow with the same input after a failure")
-class FallbackTo(Flow[I_contra, O_co]):
+class FallbackTo(Method):
     """If *source* fails, run *fallback* with the same input."""
 
-    source: Flow[Any, Any]
     fallback: Flow[Any, Any]
 
 
 @step("divert_to", "Runs a flow in the background for some outputs")
-class DivertTo(Flow[I_contra, O_co]):
+class DivertTo(Following):
     """Run *side* in the background with the output of *source*, if *when* returns true."""
 
-    source: Flow[Any, Any]
     side: Flow[Any, Any]
     when: Callable[[Any], Any]
 
 
 @step("notify", "Runs a flow in the background with the output")
-class Notify(Flow[I_contra, O_co]):
+class Notify(Following):
     """Run *side* in the background with the output of *source*."""
 
-    source: Flow[Any, Any]
     side: Flow[Any, Any]
 
 
 @step("tap", "Runs a flow with the output, and keeps the output")
-class Tap(Flow[I_contra, O_co]):
+class Tap(Following):
     """Run *side* with the output of *source*, then continue with the same output."""
 
-    source: Flow[Any, Any]
     side: Flow[Any, Any]
 
 
 @step("guard", "Fails unless a flow returns true for the output")
-class Guard(Flow[I_contra, O_co]):
+class Guard(Following):
     """Return the output of *source* if the flow *check* returns true, else fail."""
 
-    source: Flow[Any, Any]
     check: Flow[Any, Any]
 
 
 @step("filter", "Fails unless a function returns true for the output")
-class Filter(Flow[I_contra, O_co]):
+class Filter(Following):
     """Return the output of *source* if *predicate* returns true, else fail."""
 
-    source: Flow[Any, Any]
     predicate: Callable[[Any], Any]
 
 
 @step("and_then", "Calls a function with the output")
-class AndThen(Flow[I_contra, O_co]):
+class AndThen(Following):
     """Call *callback* with the output of *source*, and keep that output."""
 
-    source: Flow[Any, Any]
     callback: Callable[[Any], Any]
 
 
 @step("timeout", "Limits the time of the steps before, in seconds")
-class Timeout(Flow[I_contra, O_co]):
+class Timeout(Method):
     """Interrupt *source* after *seconds*, and fail."""
 
-    source: Flow[Any, Any]
     seconds: float
 
 
 @step("retry", "Repeats the steps before after a failure")
-class Retry(Flow[I_contra, O_co]):
+class Retry(Method):
     """Run *source* again with the same input after a failure, until *schedule* ends."""
 
-    source: Flow[Any, Any]
     schedule: Schedule[Any]
 
 
 @step("concurrency", "Limits the number of concurrent agents in the steps before")
-class Concurrency(Flow[I_contra, O_co]):
+class Concurrency(Method):
     """Limit the number of agents in *source* that run at the same time to *limit*."""
 
-    source: Flow[Any, Any]
     limit: int
 
 

@@ -103,7 +103,7 @@ any_variable: Any = TypeVar
     ],
 )
 def test_what_fits_is_no_problem(flow: Flow[Any, Any]) -> None:
-    assert flow.problems() == ()
+    assert check(flow) == ()
 
 
 @pytest.mark.parametrize(
@@ -205,7 +205,7 @@ def agent_of(takes: Any, answers: Any) -> Flow[Any, Any]:
     ],
 )
 def test_types_of_every_form_are_compared(answers: Any, takes: Any) -> None:
-    assert agent_of(str, answers).flat_map(agent_of(takes, str)).problems() == ()
+    assert check(agent_of(str, answers).flat_map(agent_of(takes, str))) == ()
 
 
 @pytest.mark.parametrize(
@@ -213,7 +213,7 @@ def test_types_of_every_form_are_compared(answers: Any, takes: Any) -> None:
     [(str, Page), (Page, str), (Id, str), (str, Annotated[int, "metres"]), (Literal[1], str)],
 )
 def test_types_of_every_form_may_not_fit(answers: Any, takes: Any) -> None:
-    assert len(agent_of(str, answers).flat_map(agent_of(takes, str)).problems()) == 1
+    assert len(check(agent_of(str, answers).flat_map(agent_of(takes, str)))) == 1
 
 
 def awaitable(text: str) -> Awaitable[int]:
@@ -235,14 +235,14 @@ async def awaited(text: str) -> int:
 @pytest.mark.parametrize("function", [awaitable, coroutine, perhaps, awaited, program])
 def test_what_is_awaited_is_what_the_next_step_takes(function: Any) -> None:
     flow: Flow[Any, Any] = pure(function)
-    assert flow.map(either).problems() == ()
-    (problem,) = flow.map(size).problems()
+    assert check(flow.map(either)) == ()
+    (problem,) = check(flow.map(size))
     assert problem.what == "takes str, but the step before returns int"
 
 
 def test_problems_inside_have_their_whole_place() -> None:
     inner = any_pure(excuse).flat_map(any_agent(Search)).flat_map(any_agent(Writer))
-    found = any_agent(Writer).tap(any_pure(anything).recover_with(inner)).problems()
+    found = check(any_agent(Writer).tap(any_pure(anything).recover_with(inner)))
     assert [each.place for each in found] == ["flow[1].tap[1].recover_with[2]"]
 
 
@@ -250,7 +250,7 @@ def test_problems_inside_have_their_whole_place() -> None:
 def test_flows_that_take_anything_have_no_problems(flow: Flow[Any, Any]) -> None:
     # Their agents and functions take any value; but a loop's state is a pair, and ends do not come.
     known = "must return Continue or Done", "never runs"
-    assert all(each.what.startswith(known) for each in flow.problems())
+    assert all(each.what.startswith(known) for each in check(flow))
 
 
 @pytest.mark.slow
@@ -258,4 +258,4 @@ def test_a_flow_of_any_length_is_checked() -> None:
     flow: Flow[Any, Any] = pure(anything)
     for _ in range(4_000):
         flow = pure(anything).flat_map(flow.map(anything))
-    assert flow.flat_map(any_agent(Search)).map(size).problems() != ()
+    assert check(flow.flat_map(any_agent(Search)).map(size)) != ()

@@ -202,7 +202,7 @@ def test_more_than_data_and_schedules_with_functions_cannot_be_written() -> None
     body: Any = pure(step)
     flow: Any = loop_with_state(body, init_state=(1, 2)).retry(spaced(1).while_(bool))
     with pytest.raises(BadFlow) as caught:
-        flow.to_json()
+        to_json(flow)
     assert [problem.partition(":")[0] for problem in caught.value.problems] == [
         "flow[0].loop_with_state.init_state",
         "flow[1].retry",

@@ -19,6 +19,7 @@ from effactor.flow import (
     from_yaml,
     pure,
     to_mermaid,
+    to_yaml,
     zip_all,
 )
 
@@ -27,7 +28,7 @@ NAMES = Registry(known)
 
 @given(flows())
 def test_every_flow_is_drawn_alike_from_all_forms(flow: Flow[Any, Any]) -> None:
-    again = from_yaml(flow.to_yaml(NAMES), NAMES)
+    again = from_yaml(to_yaml(flow, NAMES), NAMES)
     assert to_mermaid(again) == to_mermaid(flow)
     assert "unknown" not in to_mermaid(flow)
 
@@ -35,7 +36,7 @@ def test_every_flow_is_drawn_alike_from_all_forms(flow: Flow[Any, Any]) -> None:
 def test_boxes_ways_and_frames_as_mermaid() -> None:
     flow = agent(F).zip(agent(G)).map(both).recover(told).timeout(5).filter(is_even)
     assert (
-        flow.to_mermaid()
+        to_mermaid(flow)
         == """\
 flowchart LR
     subgraph s0["at most 5 s"]
@@ -79,7 +80,7 @@ def test_the_way_to_each_agent_is_drawn_w37(
 ) -> None:
     boxes = [begins, 'n1(["F"])', 'n2(["G"])', "n3(( ))"]
     ways = ["n0 --> n1", "n1 --> n3", second_way, "n2 --> n3"]
-    assert [line.strip() for line in flow.to_mermaid().splitlines()[1:]] == boxes + ways
+    assert [line.strip() for line in to_mermaid(flow).splitlines()[1:]] == boxes + ways
 
 
 def test_labels_cannot_break_out() -> None:
@@ -88,15 +89,15 @@ def test_labels_cannot_break_out() -> None:
 
     evil.__name__ = evil.__qualname__ = '"]; <script>&'
     flow = pure(evil)
-    assert "<script>" not in flow.to_mermaid()
-    assert '"];' not in flow.to_mermaid().splitlines()[1][:-2]
+    assert "<script>" not in to_mermaid(flow)
+    assert '"];' not in to_mermaid(flow).splitlines()[1][:-2]
 
 
 def test_the_rest_of_a_long_flow_is_counted() -> None:
     flow: Flow[Any, Any] = pure(f)
     for _ in range(10_000):
         flow = flow.map(f)
-    assert "9801 more steps" in flow.to_mermaid()
+    assert "9801 more steps" in to_mermaid(flow)
 
 
 def _named(name: str) -> Flow[Any, Any]:
@@ -113,8 +114,8 @@ def test_a_chain_is_drawn_alike_however_it_nests(number: int) -> None:
     left = reduce(lambda some, one: some.flat_map(one), steps)
     right = reduce(lambda some, one: one.flat_map(some), reversed(steps))
     assert left != right
-    assert left.to_mermaid() == right.to_mermaid()
-    assert "step13" in right.to_mermaid()
+    assert to_mermaid(left) == to_mermaid(right)
+    assert "step13" in to_mermaid(right)
 
 
 @pytest.mark.parametrize("twice", ["flat_map", "zip", "fallback_to", "tap"])
@@ -122,11 +123,11 @@ def test_a_part_that_stands_in_very_many_places_is_drawn_in_some(twice: str) -> 
     flow: Any = pure(f)
     for _ in range(200):
         flow = getattr(flow, twice)(flow)
-    assert flow.to_mermaid().count("-->") < 500
+    assert to_mermaid(flow).count("-->") < 500
 
 
 def test_a_picture_of_very_many_flows_beside_each_other_counts_the_rest() -> None:
-    assert '"802 more"' in broadcast(*[agent(F)] * 1_001).to_mermaid()
+    assert '"802 more"' in to_mermaid(broadcast(*[agent(F)] * 1_001))
 
 
 def test_only_flows_are_drawn() -> None:

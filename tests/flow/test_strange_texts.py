@@ -28,7 +28,7 @@ from effactor.flow import (
     to_json,
     to_yaml,
 )
-from effactor.flow._arguments import is_agent
+from effactor.flow._flow import is_agent
 from effactor.flow._serialization.documents import is_list, is_mapping
 from effactor.flow._serialization.json_yaml import check_text
 

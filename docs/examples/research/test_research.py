@@ -14,7 +14,7 @@ from endpoints import END, event, served
 import researchers
 from broken import YAML, check_ends, failing_search, hanging_search, slow_search
 from effactor.agents import AgentSystem, ChatMessage, TaskEvent
-from effactor.flow import Registry, from_yaml
+from effactor.flow import Registry, check, from_yaml
 from effactor.interpreters import Simulation, explore, simulate
 from research import follow, main, research
 from researchers import Answer, Assistant, the_corpus
@@ -35,7 +35,7 @@ def ask(question: str) -> Answer:
 
 def test_the_yaml_and_the_python_flow_are_equal() -> None:
     assert from_yaml(YAML, Registry(researchers)) == research
-    assert research.problems() == ()
+    assert check(research) == ()
 
 
 def test_an_answer_quotes_the_right_passage() -> None:

@@ -1,4 +1,4 @@
-"""Inspect JSON and YAML documents: kinds of data, lines, repeated keys, endless aliases.
+"""Inspect JSON and YAML documents: kinds of data, lines, endless aliases, schedules.
 
 A document may come from anybody. In YAML, aliases of aliases double its size with each line (the
 "billion laughs" attack), so the size is checked before any value is made.
@@ -6,10 +6,13 @@ A document may come from anybody. In YAML, aliases of aliases double its size wi
 
 from __future__ import annotations
 
+import ast
 import json
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
+from effactor.schedules._kinds import exponential, fixed, recurs, spaced
+from effactor.schedules._schedule import Schedule
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -29,22 +32,10 @@ def is_list(value: object) -> TypeIs[list[Any]]:
 
 def is_data(value: object) -> bool:
     """Return whether JSON gives back the same value."""
-    try:
-        json.dumps(value, allow_nan=False)
+    try:  # by repr, because an `IntEnum` is equal to its number
+        return repr(json.loads(json.dumps(value, allow_nan=False))) == repr(value)
     except (TypeError, ValueError, RecursionError):
         return False
-    work = [value]
-    while work:
-        each = work.pop()
-        if is_list(each) and type(each) is list:
-            work += each
-        elif is_mapping(each) and type(each) is dict:
-            if not all(type(key) is str for key in each):
-                return False
-            work += each.values()
-        elif each is not None and type(each) not in {bool, int, float, str}:
-            return False
-    return True
 
 
 MOST_REPEATED: Final = 100_000
@@ -93,9 +84,6 @@ def _mappings_and_lists(form: Any) -> list[Any]:
     return [each for each in values if is_mapping(each) or is_list(each)]
 
 
-TWICE: Final = "appears twice in one mapping"
-
-
 def flaws(tree: Any) -> list[str]:
     """Find what must be refused before the text is turned into values.
 
@@ -103,12 +91,11 @@ def flaws(tree: Any) -> list[str]:
         tree: The first node; None for an empty text.
 
     Returns:
-        Problems with their lines: aliases without an end, or else keys that a mapping has had
-        before, of which YAML would keep the last.
+        Problems with their lines: aliases without an end.
     """
     found = None if tree is None else _too_much(tree, _inside, _length)
     if found is None:
-        return [f"line {line}: {quoted(key)} {TWICE}" for line, key in _repeated(tree)]
+        return []
     node, is_in_itself = found
     if is_in_itself:
         return [f"line {_line(node)}: this contains an alias of itself"]
@@ -148,26 +135,6 @@ def _length(node: Any) -> int:
     return 1 + (len(node.value) if isinstance(node.value, str) else 0)
 
 
-def _repeated(tree: Any) -> list[tuple[int, str]]:
-    found: list[tuple[int, str]] = []
-    seen: set[int] = set()  # an alias stands for a node that stands elsewhere
-    left: list[Any] = [] if tree is None else [tree]
-    while left:
-        node = left.pop()
-        if id(node) in seen:
-            continue
-        seen.add(id(node))
-        left += _inside(node)
-        keys: set[str] = set()
-        for part in _value(node):
-            if part.__class__ is tuple and part[0].value.__class__ is str:
-                key = part[0]
-                if key.value in keys:
-                    found.append((_line(key), key.value))
-                keys.add(key.value)
-    return sorted(found)
-
-
 def _inside(node: Any) -> list[Any]:
     """List the nodes in a node; of a mapping, the keys, too."""
     parts = _value(node)
@@ -182,3 +149,68 @@ def _value(node: Any) -> list[Any]:
 def _line(node: Any) -> int:
     line: int = node.start_mark.line + 1
     return line
+
+
+# ---------------------------------------------------------------- schedules
+
+# The text of a schedule is what Python would write, but reading evaluates nothing: only the
+# functions and methods of `effactor.schedules` are known, with numbers for arguments.
+_FUNCTIONS: Final[dict[str, Any]] = {f.__name__: f for f in (exponential, fixed, recurs, spaced)}
+_METHODS: Final = frozenset(("then", "up_to"))
+
+_LONGEST: Final = 1_000
+"""Characters of a text. Python's parser may crash on much longer ones."""
+
+
+def written(schedule: Schedule[Any]) -> str | None:
+    """Write a schedule down.
+
+    Returns:
+        Its text; None if no text says the same, as of a schedule with a function in it, or if it
+        is longer than `read` permits.
+    """
+    text = repr(schedule)
+    try:
+        return text if read(text) == schedule else None
+    except (TypeError, ValueError):
+        return None
+
+
+def read(text: str) -> Schedule[Any]:
+    """Read a schedule, such as `exponential(0.1) & recurs(3)`."""
+    if len(text) > _LONGEST:
+        raise ValueError(f"a schedule has at most {_LONGEST:,} characters, got {len(text):,}")
+    try:
+        value = _evaluated(ast.parse(text.strip(), mode="eval").body, text)
+    except (SyntaxError, MemoryError, RecursionError):  # the last two if it is nested too deep
+        raise ValueError(
+            f"{quoted(text)} is not a schedule; write for example exponential(0.1) & recurs(3)"
+        ) from None
+    if not isinstance(value, Schedule):
+        raise ValueError(f"{quoted(text)} is not a schedule; write a number without quotes")  # noqa: TRY004 - it is the text that is wrong
+    return value  # pyright: ignore[reportUnknownVariableType]
+
+
+def _evaluated(expression: ast.expr, text: str) -> Any:
+    match expression:
+        case ast.Constant(value=int() | float() | bool() | None as value):
+            return value
+        case ast.BinOp(left=left, op=ast.BitAnd(), right=right):
+            return _evaluated(left, text) & _evaluated(right, text)
+        case ast.BinOp(left=left, op=ast.BitOr(), right=right):
+            return _evaluated(left, text) | _evaluated(right, text)
+        case ast.Call(func=ast.Name(id=name)) if name in _FUNCTIONS:
+            function = _FUNCTIONS[name]
+        case ast.Call(func=ast.Attribute(value=owner, attr=name)) if name in _METHODS:
+            schedule: Any = _evaluated(owner, text)
+            if Schedule not in type(schedule).__mro__:
+                what = quoted(ast.unparse(owner))
+                raise ValueError(f"{what} in {quoted(text)} is not a schedule, and has no {name}")
+            function = getattr(schedule, name)
+        case _:
+            what = f"{quoted(ast.unparse(expression))} in {quoted(text)}"
+            raise ValueError(f"{what} is unknown; the functions are {', '.join(_FUNCTIONS)}")
+    arguments = [_evaluated(argument, text) for argument in expression.args]
+    # Of **names the keyword is None, which no function takes.
+    named: Any = {each.arg: _evaluated(each.value, text) for each in expression.keywords}
+    return function(*arguments, **named)

@@ -11,7 +11,7 @@ from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
 from effactor.flow._checking import Checking, Problem
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import TWICE, flaws, line_of
+from effactor.flow._serialization.documents import flaws, line_of
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place
 from effactor.flow._serialization.writing import to_dict
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from effactor.flow._flow import Flow
     from effactor.flow._serialization.names import Names
 
+TWICE: Final = "appears twice in one mapping"
 _SAID: Final = 400
 """Characters of what a parser says of a text, which may quote all of it."""
 
@@ -117,7 +118,8 @@ def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
     try:
         loader: Any = Loader(text)
         tree = loader.get_single_node()
-        wrong = flaws(tree)
+        twice = [f"line {line}: {quoted(key)} {TWICE}" for line, key in sorted(loader.repeated)]
+        wrong = flaws(tree) or twice
         # Only now: making values of endless aliases would never end.
         data = None if wrong or tree is None else loader.construct_document(tree)
     except yaml.YAMLError as error:

@@ -58,14 +58,9 @@ class Registry(Mapping[str, Any]):
         for value in self._given.values():
             self._find(value, qualified(value))
 
-    @property
-    def given(self) -> dict[str, Any]:
-        """The objects that were given names, by them."""
-        return dict(self._given)
-
     def _take(self, source: Any) -> None:
         if isinstance(source, Registry):
-            self._given |= source.given
+            self._given |= source._given  # noqa: SLF001 - of its own class
             for name, found in source._short.items():  # noqa: SLF001 - of its own class
                 for each in found:
                     self._find(source[each], each, name)

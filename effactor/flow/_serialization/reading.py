@@ -6,34 +6,28 @@ checked as there. Nothing is imported or evaluated: names mean what the registry
 
 from __future__ import annotations
 
+from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+import effactor.flow._constructors as constructors
 from effactor._arguments import did_you_mean
 from effactor._quoting import one_line, quoted
-from effactor.flow._arguments import INSTEAD, is_agent, is_flow, lacks
-from effactor.flow._concurrency import at_least, broadcast, first_success, race, zip_all
-from effactor.flow._loops import agent, loop, loop_with_state, pure
+from effactor.flow._flow import INSTEAD, Flow, is_agent, is_flow
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import endless_data, is_data, is_list, is_mapping
+from effactor.flow._serialization.documents import endless_data, is_data, is_list, is_mapping, read
 from effactor.flow._serialization.names import registry_of
-from effactor.flow._serialization.schedules import read
 from effactor.flow._serialization.writing import FORMAT
 from effactor.flow._step_table import OPTIONAL, STEPS, Kind
+from effactor.programs._typevars import T
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
-    from effactor.flow._flow import Flow
     from effactor.flow._serialization.names import Names, Registry
 
 Way: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""
 
-_CREATE: Final[dict[str, Callable[..., Any]]] = {
-    create.__name__: create
-    for create in (pure, zip_all, broadcast, race, first_success, at_least, loop, loop_with_state)
-}
-_STEP_NAMES: Final = ("agent", "flow", *STEPS)
 
 TOO_DEEP: Final = 'nested too deep; name inner flows under "flows"'
 
@@ -94,15 +88,8 @@ class Reading:
 
     def document(self, data: Any) -> Flow[Any, Any]:
         """Read the whole."""
-        found = self._document(data)
-        if self._problems:
-            raise BadFlow(tuple(self._problems))
-        return found
-
-    def _document(self, data: Any) -> Flow[Any, Any]:
         if not is_mapping(data) or "flow" not in data:
-            self._wrong((), 'expected a mapping with the key "flow"')
-            return _NOTHING
+            raise BadFlow((f'{self.place(())}: expected a mapping with the key "flow"',))
         self._known(data, ("format", "flow", "flows"), ())
         form = data.get("format", FORMAT)
         if form != FORMAT:
@@ -111,34 +98,28 @@ class Reading:
         if not is_mapping(parts):
             self._wrong(("flows",), f"a mapping of names to flows, got {quoted(parts)}")
             parts = {}
+        found = _NOTHING
         try:
             for name in self._in_order(parts):
                 self._parts[name] = self.flow(parts[name], ("flows", name))
-            return self.flow(data["flow"], ("flow",))
+            found = self.flow(data["flow"], ("flow",))
         except RecursionError:
             self._wrong(("flow",), TOO_DEEP)
-            return _NOTHING
+        if self._problems:
+            raise BadFlow(tuple(self._problems))
+        return found
 
-    def _in_order(self, parts: dict[str, Any]) -> Iterator[str]:
-        """Yield the parts, each after those that it refers to."""
-        over: set[str] = set()
-        for first, form in parts.items():
-            line = {first: _references(form)}  # each is referred to by the one before
-            while line and first not in over:
-                name, rest = next(reversed(line.items()))
-                following = next((n for n in rest if n in parts and n not in over), None)
-                if following is None:
-                    over.add(name)
-                    del line[name]
-                    yield name
-                elif following in line:
-                    way = [*line, following]
-                    circle = one_line(" -> ".join(way[way.index(following) :]), _SAID)
-                    self._wrong(("flows", name), f"it contains itself: {circle}")
-                    over.add(following)
-                    self._parts[following] = _NOTHING
-                else:
-                    line[following] = _references(parts[following])
+    def _in_order(self, parts: dict[str, Any]) -> list[str]:
+        """List the parts, each after those that it refers to."""
+        graph = {name: [*_references(form)] for name, form in parts.items()}
+        try:
+            return [name for name in TopologicalSorter(graph).static_order() if name in parts]
+        except CycleError as error:
+            circle = error.args[1][::-1]
+            what = one_line(" -> ".join(circle), _SAID)
+            self._wrong(("flows", circle[-2]), f"it contains itself: {what}")
+            self._parts = dict.fromkeys(parts, _NOTHING)
+            return [*parts]
 
     # ------------------------------------------------------------ flows
 
@@ -171,10 +152,11 @@ class Reading:
         elif name == "flow":
             beginning = self._part(step[name], (*way, name))
         elif name not in STEPS:
-            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, _STEP_NAMES)}")
+            known = ("agent", "flow", *STEPS)
+            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, known)}")
             return current or _NOTHING
-        elif name in _CREATE:
-            beginning = self._call(_CREATE[name], name, step[name], (*way, name))
+        elif STEPS[name].begins:
+            beginning = self._call(getattr(constructors, name), name, step[name], (*way, name))
         else:
             if current is None:
                 self._wrong(way, f"{name!r} needs a step before it")
@@ -193,11 +175,15 @@ class Reading:
         found = self._object(name, way)
         if is_flow(found):
             return found if timeout is None else self._made(way, found.timeout, timeout)
-        if callable(found) and not isinstance(found, type) and lacks(found) is not None:
+        if (
+            callable(found)
+            and not isinstance(found, type)
+            and constructors.lacks(found) is not None
+        ):
             what = f"write {{map: {name}}} after another step, or else {{pure: {name}}}"
             self._wrong(way, f"{name!r} is a function and does not return an agent; {what}")
             return _NOTHING
-        return self._made(way, agent, found, timeout=timeout)
+        return self._made(way, constructors.agent, found, timeout=timeout)
 
     def _call(self, make: Callable[..., Any], name: str, value: Any, way: Way) -> Flow[Any, Any]:
         """Read the fields of a step, and call *make* with them."""
@@ -239,11 +225,11 @@ class Reading:
             case "cases":
                 self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
                 return {}
-            case "schedule":
-                return self._schedule(value, way)
+            case "schedule" if isinstance(value, str):
+                return self._made(way, read, value)
             case "state":
                 return self._state(value, way)
-            case "count" | "seconds":
+            case _:
                 return value
 
     def _object(self, name: Any, way: Way) -> Any:
@@ -277,15 +263,6 @@ class Reading:
             self._wrong(way, f"{what} use a function that returns the value, {{function: name}}")
         return value
 
-    def _schedule(self, value: Any, way: Way) -> Any:
-        if not isinstance(value, str):
-            return value
-        try:
-            return read(value)
-        except (TypeError, ValueError) as error:
-            self._wrong(way, one_line(str(error), _SAID))
-            return 0
-
     def _fields(
         self, value: Any, needed: tuple[str, ...], known: tuple[str, ...], way: Way
     ) -> dict[str, Any]:
@@ -304,19 +281,18 @@ class Reading:
                 self._wrong((*way, name), f"is not allowed here{_meant(name, known)}")
 
     def _made(
-        self, way: Way, make: Callable[..., Any], *arguments: Any, **more: Any
-    ) -> Flow[Any, Any]:
+        self, way: Way, make: Callable[..., T], *arguments: Any, **more: Any
+    ) -> T | Flow[Any, Any]:
         """Call what a program would call, and keep what it says against the arguments."""
         # What is inside has been read just now, so the last problem tells whether it is wrong.
         if self._last_wrong is not None and self._last_wrong[: len(way)] == way:
             return _NOTHING
         try:
-            made: Flow[Any, Any] = make(*arguments, **more)
+            return make(*arguments, **more)
         except (TypeError, ValueError) as error:
             said = str(error).removeprefix(f"{way[-1]}: " if way else "")  # the place names it
             self._wrong(way, one_line(said, _SAID))
             return _NOTHING
-        return made
 
     def _wrong(self, way: Way, what: str) -> None:
         self._last_wrong = way
@@ -344,9 +320,5 @@ def _meant(name: object, known: tuple[str, ...]) -> str:
     return did_you_mean(name, known, 2, 0.5) if isinstance(name, str) else ""
 
 
-def _same(value: Any) -> Any:
-    return value
-
-
-_NOTHING: Final[Flow[Any, Any]] = pure(_same)
+_NOTHING: Final[Flow[Any, Any]] = constructors.pure(str)
 """Stands where a flow is wrong, so that reading can go on."""

@@ -32,6 +32,21 @@ class Loader(yaml.SafeLoader):
     Too many brackets are a `RecursionError`, as deep blocks are.
     """
 
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self.repeated: list[tuple[int, str]] = []  # lines and keys; YAML would keep the last
+
+    @override
+    def compose_mapping_node(self, anchor: Any) -> Any:
+        """Read a mapping, and note the keys that it has had before."""
+        node: Any = super().compose_mapping_node(anchor)
+        firsts: dict[str, Any] = {}
+        for pair in node.value:
+            key = pair[0]
+            if isinstance(key.value, str) and firsts.setdefault(key.value, pair) is not pair:
+                self.repeated.append((key.start_mark.line + 1, key.value))
+        return node
+
     @override
     def fetch_flow_collection_start(self, TokenClass: Any) -> None:
         """Begin a list or a mapping in brackets."""

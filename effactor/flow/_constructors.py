@@ -1,0 +1,355 @@
+"""The functions that create flows: of an agent, of a function, loops, and concurrent flows."""
+
+from __future__ import annotations
+
+import inspect
+from copy import deepcopy
+from typing import TYPE_CHECKING, Any, overload
+
+from typing_extensions import TypeVar
+
+import effactor.flow._nodes as nodes
+from effactor._arguments import count, seconds
+from effactor._quoting import quoted
+from effactor.agents._agent import AgentActor, check_agent
+from effactor.flow._flow import Flow, a_flow, a_function
+from effactor.programs._operation import check_spawn
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Sequence
+
+    from effactor.actors._actor import Actor
+    from effactor.agents._task import Assignment
+    from effactor.flow._nodes import Continue, Done
+    from effactor.flow.quorum import QuorumResult
+
+I = TypeVar("I")  # noqa: E741 - for input
+O = TypeVar("O")  # noqa: E741 - for output
+S = TypeVar("S")
+I1 = TypeVar("I1")
+I2 = TypeVar("I2")
+I3 = TypeVar("I3")
+I4 = TypeVar("I4")
+I5 = TypeVar("I5")
+O1 = TypeVar("O1")
+O2 = TypeVar("O2")
+O3 = TypeVar("O3")
+O4 = TypeVar("O4")
+O5 = TypeVar("O5")
+
+
+def agent(
+    agent: Callable[[], Actor[Assignment[I, O]]], *, timeout: float | None = None
+) -> Flow[I, O]:
+    """Create a flow that runs a new agent for each task.
+
+    Args:
+        agent: The agent's class, or a function without arguments that returns an agent.
+        timeout: Seconds for the agent's start and its reply; None for no limit.
+
+    Returns:
+        A flow that returns the output of `execute`, or fails with its exception. The agent stops
+        before the flow continues.
+
+    Raises:
+        TypeError: If *agent* is not an agent class or factory, or needs arguments, or *timeout* is
+            not a number.
+        ValueError: If *timeout* is negative or not finite.
+    """
+    check_spawn("agent", agent, None, "agent")
+    check_agent("agent", agent)
+    return nodes.Agent(a_factory("agent", agent), seconds("agent", "timeout", timeout))
+
+
+@overload
+def pure(function: Callable[[I], Awaitable[O]]) -> Flow[I, O]: ...
+@overload
+def pure(function: Callable[[I], O]) -> Flow[I, O]: ...
+def pure(function: Callable[[Any], Any]) -> Flow[Any, Any]:
+    """Create a flow from a function.
+
+    Args:
+        function: Takes the input and returns the output. It may be `async def`, or return a program
+            that returns the output.
+
+    Returns:
+        A flow that returns the result of the function, or fails with its exception.
+    """
+    return nodes.Pure(a_function("pure", "function", function, "the output"))
+
+
+def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I, O]:
+    """Run a flow repeatedly until it returns `Done`.
+
+    Args:
+        body: A flow that returns `Continue(value)` to run again with *value*, or `Done(output)`.
+        max_iter: The maximum number of rounds.
+
+    Returns:
+        A flow that returns the value of `Done`. It fails with `LoopExhausted` after *max_iter*
+        rounds without `Done`, and with TypeError if the body returns anything else.
+
+    Raises:
+        ValueError: If *max_iter* is less than 1.
+    """
+    return nodes.Loop(a_flow("loop", "body", body), count("loop", "max_iter", max_iter))
+
+
+@overload
+def loop_with_state(
+    body: Flow[tuple[I, S], tuple[Continue[I] | Done[O], S]],
+    *,
+    init_state: Callable[[], S],
+    max_iter: int = 10,
+) -> Flow[I, O]: ...
+@overload
+def loop_with_state(
+    body: Flow[tuple[I, S], tuple[Continue[I] | Done[O], S]],
+    *,
+    init_state: S,
+    max_iter: int = 10,
+) -> Flow[I, O]: ...
+@overload
+def loop_with_state(
+    body: Flow[tuple[I, Any], tuple[Continue[I] | Done[O], Any]],
+    *,
+    init_state: None = None,
+    max_iter: int = 10,
+) -> Flow[I, O]: ...
+def loop_with_state(
+    body: Flow[Any, Any], *, init_state: Any = None, max_iter: int = 10
+) -> Flow[Any, Any]:
+    """Run a flow repeatedly until it returns `Done`, with a state for the next round.
+
+    Args:
+        body: A flow that takes the pair of value and state. It returns the pair of
+            `Continue(value)` or `Done(output)` and the next state.
+        init_state: The state of the first round, or a function that returns it. Each run gets a
+            copy of a value.
+        max_iter: The maximum number of rounds.
+
+    Returns:
+        A flow that returns the value of `Done`. It fails in the same cases as `loop`.
+
+    Raises:
+        TypeError: If *body* is not a flow, *init_state* cannot be copied, or *max_iter* is not a
+            whole number.
+        ValueError: If *max_iter* is less than 1.
+    """
+    source = a_flow("loop_with_state", "body", body)
+    most = count("loop_with_state", "max_iter", max_iter)
+    return nodes.LoopWithState(source, _copied(init_state), most)
+
+
+def _copied(state: Any) -> Any:
+    """Copy a state, so that later changes to the original do not affect the flow."""
+    try:
+        return state if callable(state) else deepcopy(state)
+    except Exception as error:
+        raise TypeError(
+            f"loop_with_state: init_state must be a value that can be copied, got {quoted(state)} "
+            f"({error}); use a function that returns it"
+        ) from error
+
+
+# Here and below, up to five flows have a type variable each: mypy joins the outputs of `*flows`
+# to a common base.
+@overload
+def broadcast(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, tuple[O1, O2]]: ...
+@overload
+def broadcast(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, tuple[O1, O2, O3]]: ...
+@overload
+def broadcast(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
+) -> Flow[I, tuple[O1, O2, O3, O4]]: ...
+@overload
+def broadcast(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
+) -> Flow[I, tuple[O1, O2, O3, O4, O5]]: ...
+@overload
+def broadcast(*flows: Flow[I, O]) -> Flow[I, tuple[O, ...]]: ...
+def broadcast(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
+    """Run flows concurrently with the same input, and return the tuple of their outputs.
+
+    Args:
+        flows: The flows.
+
+    Returns:
+        A flow that returns the tuple. The first failure interrupts the other flows, and the whole
+        flow fails with it.
+
+    Raises:
+        ValueError: If there are fewer than two flows.
+    """
+    return nodes.Broadcast(all_flows("broadcast", flows, 2))
+
+
+@overload
+def zip_all(p: Flow[I1, O1], q: Flow[I2, O2], /) -> Flow[tuple[I1, I2], list[O1 | O2]]: ...
+@overload
+def zip_all(
+    p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], /
+) -> Flow[tuple[I1, I2, I3], list[O1 | O2 | O3]]: ...
+@overload
+def zip_all(
+    p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], s: Flow[I4, O4], /
+) -> Flow[tuple[I1, I2, I3, I4], list[O1 | O2 | O3 | O4]]: ...
+@overload
+def zip_all(
+    p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], s: Flow[I4, O4], t: Flow[I5, O5], /
+) -> Flow[tuple[I1, I2, I3, I4, I5], list[O1 | O2 | O3 | O4 | O5]]: ...
+# Inputs of different types come as a tuple, whose values are not checked. A list has values of
+# one type, that of the first flow.
+@overload
+def zip_all(
+    p: Flow[I, O], /, *flows: Flow[Any, O]
+) -> Flow[Sequence[I] | tuple[object, ...], list[O]]: ...
+def zip_all(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
+    """Run flows concurrently, each with its own input, and return the list of their outputs.
+
+    Args:
+        flows: The flows.
+
+    Returns:
+        A flow that takes a list or tuple with one input for each flow. For a wrong number of inputs
+        it fails with ValueError. The first failure interrupts the other flows, and the whole flow
+        fails with it.
+
+    Raises:
+        ValueError: If there are fewer than two flows.
+    """
+    return nodes.ZipAll(all_flows("zip_all", flows, 2))
+
+
+@overload
+def race(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, O1 | O2]: ...
+@overload
+def race(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, O1 | O2 | O3]: ...
+@overload
+def race(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
+) -> Flow[I, O1 | O2 | O3 | O4]: ...
+@overload
+def race(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
+) -> Flow[I, O1 | O2 | O3 | O4 | O5]: ...
+@overload
+def race(*flows: Flow[I, O]) -> Flow[I, O]: ...
+def race(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
+    """Run flows concurrently with the same input, and return the first output or failure.
+
+    Args:
+        flows: The flows.
+
+    Returns:
+        A flow that ends with the output or failure of the flow that ended first. The others are
+        interrupted at once. To ignore failures, use `first_success`.
+
+    Raises:
+        ValueError: If there are fewer than two flows.
+    """
+    return nodes.Race(all_flows("race", flows, 2))
+
+
+@overload
+def first_success(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, O1 | O2]: ...
+@overload
+def first_success(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, O1 | O2 | O3]: ...
+@overload
+def first_success(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
+) -> Flow[I, O1 | O2 | O3 | O4]: ...
+@overload
+def first_success(
+    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
+) -> Flow[I, O1 | O2 | O3 | O4 | O5]: ...
+@overload
+def first_success(*flows: Flow[I, O]) -> Flow[I, O]: ...
+def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
+    """Run flows concurrently with the same input, until one of them succeeds.
+
+    Args:
+        flows: The flows.
+
+    Returns:
+        A flow that returns the first successful output. The others are interrupted at once. If all
+        fail, it fails with `BranchesFailed`.
+
+    Raises:
+        ValueError: If there are fewer than two flows.
+    """
+    return nodes.FirstSuccess(all_flows("first_success", flows, 2))
+
+
+@overload
+def at_least(needed: int, p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, QuorumResult[O1 | O2]]: ...
+@overload
+def at_least(
+    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /
+) -> Flow[I, QuorumResult[O1 | O2 | O3]]: ...
+@overload
+def at_least(
+    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
+) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4]]: ...
+@overload
+def at_least(
+    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
+) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4 | O5]]: ...
+@overload
+def at_least(needed: int, *flows: Flow[I, O]) -> Flow[I, QuorumResult[O]]: ...
+def at_least(needed: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
+    """Run flows concurrently with the same input, and wait for all of them.
+
+    Args:
+        needed: The number of flows that must succeed.
+        flows: The flows.
+
+    Returns:
+        A flow that returns a `QuorumResult` after all flows have ended. If too many flows fail, it
+        interrupts the others at once and fails with `BranchesFailed`.
+
+    Raises:
+        ValueError: If *needed* is less than 1 or more than there are flows, or there is not a flow.
+    """
+    given = all_flows("at_least", flows)
+    return nodes.AtLeast(count("at_least", "needed", needed, most=len(given)), given)
+
+
+def lacks(factory: Any) -> str | None:
+    """Return the first argument that a call without arguments lacks; None if none is known."""
+    inherited: Any = AgentActor
+    if getattr(factory, "__init__", None) is inherited.__init__:
+        return None  # the usual case, much faster
+    try:
+        parameters = inspect.signature(factory).parameters.values()
+    except (TypeError, ValueError):
+        return None
+    free = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+    needed = (each for each in parameters if each.default is each.empty and each.kind not in free)
+    return next((each.name for each in needed), None)
+
+
+def a_factory(where: str, value: Any) -> Any:
+    """Return *value* if it makes something without arguments."""
+    lacking = lacks(value)
+    if lacking is None:
+        return value
+    name = getattr(value, "__name__", None) or quoted(value)
+    makes_none = f" if it makes an agent, or else map({name}) or pure({name})"
+    raise TypeError(
+        f"{where}: {name} needs the argument {lacking!r}, but agents are created without any; "
+        f"write lambda: {name}(...){'' if isinstance(value, type) else makes_none}"
+    )
+
+
+def all_flows(where: str, flows: Iterable[Any], least: int = 1) -> tuple[Flow[Any, Any], ...]:
+    """Return *flows* if they are flows, and at least *least*."""
+    given = tuple(flows)
+    if len(given) == 1 and isinstance(given[0], list | tuple):
+        raise TypeError(
+            f"{where}: expected flows as separate arguments, got a collection; write *flows"
+        )
+    if len(given) < least:
+        plural = "s" if least > 1 else ""
+        raise ValueError(f"{where}: expected at least {least} flow{plural}, got {len(given)}")
+    return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(given))
