@@ -84,7 +84,7 @@ def create_app(
             httpx.AsyncClient(base_url=provider, verify=TLS) as client,
             ActorSystem("tickets", ask_timeout=5) as system,
         ):
-            trace_messages(system, traces)
+            trace_messages(system, traces, meter_provider=meters)
             payments = Payments(client)
             durable = Durable(system, database, [buy], actors=[Seat], shared={"payments": payments})
             async with durable:  # resumes the unfinished orders

@@ -310,6 +310,8 @@ class Durable:
             before.append(self._system.store)
             exits.callback(lambda: setattr(self._system, "store", before.pop()))
             self._system.store = self._store
+            self._system.run_counters.append(self._runs.counts)
+            exits.callback(self._system.run_counters.remove, self._runs.counts)
             if self._temporal is not None:
                 self._working = self._spawn(self._temporal.work(await self._temporal.worker()))
                 await asyncio.sleep(0)  # a worker that has not begun cannot be shut down

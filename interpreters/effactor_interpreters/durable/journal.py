@@ -15,7 +15,7 @@ import math
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import accumulate
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final, get_args
 
 from effactor._quoting import quoted
 from effactor.errors import RunStuck
@@ -191,6 +191,11 @@ class Journal:
         return await self.database.transact(
             lambda db: db.execute(sql, values).fetchall(), writes=False
         )
+
+    async def counts(self) -> dict[str, int]:
+        """Count the runs in each state."""
+        found = await self.read("SELECT state, count(*) FROM runs GROUP BY state")
+        return dict.fromkeys(get_args(State), 0) | dict(found)
 
     async def unfinished(self) -> list[tuple[str, int]]:
         """Return the ids of the unfinished runs, the oldest first, and their counts of resumes."""

@@ -19,7 +19,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
 from temporalio import activity, workflow
 from temporalio.api.workflowservice import v1 as service
-from temporalio.client import Client, WorkflowFailureError, WorkflowHandle, WorkflowQueryFailedError
+from temporalio.client import (
+    Client,
+    WorkflowExecutionStatus,
+    WorkflowFailureError,
+    WorkflowHandle,
+    WorkflowQueryFailedError,
+)
 from temporalio.common import RawValue, WorkflowIDReusePolicy
 from temporalio.exceptions import ApplicationError, WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
@@ -241,6 +247,17 @@ class Temporal:
             with suppress(LookupError):  # deleted meanwhile
                 found.append(await self.status(each.id, asks_worker=False))
         return [each for each in found if state in {None, each.state}]
+
+    async def counts(self) -> dict[str, int]:
+        """Count the runs in each state, with one request. Stuck runs count as running."""
+        query = f"TaskQueue = {json.dumps(self._queue)} AND ExecutionStatus != 'ContinuedAsNew'"
+        async with self._reached() as client:
+            counted = await client.count_workflows(f"{query} GROUP BY ExecutionStatus")
+        found: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
+        for group in counted.groups:
+            status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
+            found[_STATES.get(status, "failed")] += group.count
+        return found
 
     async def _trouble(self, found: WorkflowExecutionDescription, since: float) -> str:
         """Return why the workers cannot go on with a run, if that has shown since this time."""

@@ -65,6 +65,8 @@ def expire(reply: Reply, target: Cell, message: Any, timeout: float) -> Callable
     def expired() -> None:
         if not reply.done():
             reply.set_exception(AskTimeout(target.full_path, message, timeout))
+            if target.system.metrics is not None:
+                target.system.metrics.timed_out(target, message, timeout)
             target.system.world.asker_left(target)
 
     return expired

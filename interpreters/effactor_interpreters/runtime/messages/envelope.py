@@ -82,6 +82,7 @@ class MessageEnvelope:
     parent_span: int | None = None  # of the message that its sender was handling
     carried: Carried | None = None  # its sender's context variables, if the system carries some
     has_span: bool = False  # whether another process has made the span of its handling
+    delivered: float | None = None  # when its handler began, if there are metrics
     _sent_at: datetime | None = None
     inherited_token: CancellationToken | None = None  # of the message that its sender was handling
     _id: str | None = None

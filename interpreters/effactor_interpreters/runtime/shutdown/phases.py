@@ -344,6 +344,8 @@ class Shutdown:
         if self._system.subscriptions is not None:
             self._system.subscriptions.ended()
         self._system.events.end()
+        if self._system.metrics is not None:
+            self._system.metrics.end()
         self._system.count_lost()
         if self._timer is not None:
             self._timer.cancel()

@@ -30,7 +30,7 @@ from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Mapping
     from concurrent.futures import Executor
 
     from effactor.actors._ref import ActorRef
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.scheduling.run import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.metrics import Metrics
     from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
     from effactor_interpreters.runtime.world import Store, World
@@ -124,6 +125,8 @@ class System(Registry):
         self.renames = renames
         if renames is not None:
             _ = self.values  # which checks them
+        self.metrics: Metrics | None = None
+        self.run_counters: list[Callable[[], Awaitable[dict[str, int]]]] = []  # of open `Durable`s
         self.stores_before: list[Store | None] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
         self.carrier = Carrier(propagate)

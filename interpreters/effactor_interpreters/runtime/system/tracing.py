@@ -8,14 +8,21 @@ from effactor._arguments import check_type
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.system.event_stream import EventListener
 
 if TYPE_CHECKING:
+    from opentelemetry.metrics import MeterProvider
     from opentelemetry.trace import TracerProvider
 
+    from effactor_interpreters.runtime.system.event_stream import EventListener
 
-def trace_messages(system: ActorSystem, provider: TracerProvider | None = None) -> EventListener:
-    """Make OpenTelemetry spans for the messages and programs of a system, from now on.
+
+def trace_messages(
+    system: ActorSystem,
+    tracer_provider: TracerProvider | None = None,
+    *,
+    meter_provider: MeterProvider | None = None,
+) -> EventListener:
+    """Make OpenTelemetry spans and metrics for a system, from now on.
 
     A span is the current one while its code runs. Its parent is the span that was current where the
     message was sent or the program was run; or that of the message's header `traceparent`.
@@ -27,19 +34,29 @@ def trace_messages(system: ActorSystem, provider: TracerProvider | None = None) 
 
     Args:
         system: The actor system.
-        provider: Makes the tracer; None for OpenTelemetry's global one.
+        tracer_provider: Makes the tracer; None for OpenTelemetry's global one.
+        meter_provider: Makes the meter; None for OpenTelemetry's global one. The guide on
+            observability lists the metrics.
 
     Returns:
-        The listener. Its `cancel` ends the tracing; `with` ends it, too.
+        The listener. Its `cancel` ends spans and metrics; `with` ends them, too.
 
     Raises:
         ModuleNotFoundError: If the OpenTelemetry API is not installed.
         RuntimeError: In another thread or event loop than the system's.
     """
     check_type("trace_messages", "system", system, ActorSystem, "an ActorSystem")
-    inner, tracer = system_of(system), Tracer(provider)
+    inner, tracer = system_of(system), Tracer(tracer_provider)
     check_here(inner, "trace_messages")
+    from effactor_interpreters.runtime.system.metrics import Metrics  # which needs the extra
+
+    metrics = Metrics(inner, meter_provider)
+
+    def end() -> None:
+        metrics.end()
+        if inner.carrier.tracer is tracer:
+            inner.trace_with(None)
+
     inner.trace_with(tracer)
-    listener = EventListener(inner.events, bool, frozenset())
-    listener.at_end = lambda: inner.carrier.tracer is tracer and inner.trace_with(None)
-    return listener
+    metrics.listener.at_end = end
+    return metrics.listener

@@ -84,6 +84,9 @@ class Subscriptions:
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
         self._lanes: dict[Subscription[Any], Lanes] = {}
+        self.groups: Final[
+            dict[tuple[str, str], None]
+        ] = {}  # topic and name of those it has joined
         self.consuming: set[asyncio.Task[None]] = set()  # those that give messages to actors
         self._detach = [broker.attach(self)]
         self.remote: RemoteActors | None = None  # if the broker reaches actors of other processes
@@ -261,6 +264,8 @@ class Subscriptions:
     ) -> Deliveries:
         """Become a member of a consumer group; if *shared*, together with others of this system."""
         self.routes.clear()  # tells the simulator that it matters what was published before
+        if broker is None and not temporary:  # not that of a mailbox: each actor may have one
+            self.groups[cast("Any", subscription.topics).name, subscription.group or ""] = None
         broker = broker or self.broker
         if shared:
             member = self._lanes.setdefault(subscription, Lanes(broker, subscription)).join(wake)

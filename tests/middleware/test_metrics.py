@@ -1,0 +1,296 @@
+"""`trace_messages` switches on metrics: durations, restarts, dead letters, mailboxes, lag, runs."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import subprocess
+import sys
+import weakref
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+from uuid import uuid4
+
+import pytest
+from opentelemetry.sdk.metrics import MeterProvider
+from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+
+from effactor import (
+    Actor,
+    ActorSystem,
+    AskTimeout,
+    Do,
+    Message,
+    fail,
+    free_signal,
+    pool,
+    program,
+)
+from effactor.interpreters import (
+    Durable,
+    KafkaBroker,
+    MemoryBroker,
+    RedisBroker,
+    Simulation,
+    simulate,
+    trace_messages,
+)
+from effactor.stream_agents import App
+from effactor.topics import Subscription, free_subscribe, topic
+from effactor_interpreters.runtime.system import metrics
+
+
+class Meters:
+    """A provider, and what it collects."""
+
+    def __init__(self) -> None:
+        self.reader = InMemoryMetricReader()
+        self.provider = MeterProvider([self.reader], shutdown_on_exit=False)
+
+    def points(self, name: str) -> dict[str, Any]:
+        """Collect; return the points of a metric by the values of their attributes."""
+        data = self.reader.get_metrics_data()
+        scopes = [
+            it for each in (data.resource_metrics if data else ()) for it in each.scope_metrics
+        ]
+        found = [it for each in scopes for it in each.metrics if it.name == f"effactor.{name}"]
+        points: list[Any] = [point for each in found for point in each.data.data_points]
+        return {" ".join(it.attributes.values()): it for it in points}
+
+    def values(self, name: str) -> dict[str, int]:
+        return {key: point.value for key, point in self.points(name).items()}
+
+    async def until(self, name: str, expected: dict[str, int]) -> None:
+        """Collect in another thread, as an exporter does, until the values are as expected."""
+        found = None
+        with suppress(TimeoutError):
+            async with asyncio.timeout(100):
+                while (found := await asyncio.to_thread(self.values, name)) != expected:  # noqa: ASYNC110
+                    await asyncio.sleep(0.01)
+        assert found == expected
+
+
+@pytest.fixture
+def meters(monkeypatch: pytest.MonkeyPatch) -> Meters:
+    monkeypatch.setattr(metrics, "_POLL", 0.02)
+    return Meters()
+
+
+@dataclass(frozen=True)
+class Work(Message[None, KeyError]):
+    seconds: float = 0
+    error: type[Exception] | None = None
+
+
+class Worker(Actor[Any]):
+    async def on_receive(self, message: Work) -> None:
+        await asyncio.sleep(message.seconds)
+        if message.error is not None:
+            raise message.error
+
+
+def test_handlers_and_asks_are_timed_by_their_outcome(meters: Meters) -> None:
+    async def scenario(sim: Simulation) -> None:
+        trace_messages(sim.system, meter_provider=meters.provider)
+        ref = await sim.system.spawn(Worker)
+        await ref.tell(Work(4))
+        await ref.ask(Work(1))
+        for error in (KeyError, ValueError):
+            with pytest.raises(error):
+                await ref.ask(Work(2, error))
+        await ref.tell(Work(8))
+        with pytest.raises(AskTimeout):
+            await ref.ask(Work(), timeout=3)  # whose handler never runs
+        await asyncio.sleep(10)
+        with pytest.raises(AskTimeout):
+            await ref.ask(Work(16), timeout=3)
+        await ref.stop()
+        await ref.join()
+        await ref.tell(Work())
+
+    assert simulate(scenario).error is None
+
+    def seconds(name: str) -> dict[str, tuple[int, float]]:
+        points = meters.points(name).items()
+        return {key.removeprefix("sim Worker Work "): (it.count, it.sum) for key, it in points}
+
+    assert seconds("handler.duration") == {"replied": (4, 29), "failed": (1, 2), "raised": (1, 2)}
+    assert seconds("ask.duration") == {
+        "replied": (1, 5),
+        "failed": (1, 2),
+        "raised": (1, 2),
+        "timeout": (2, 6),
+    }
+    assert meters.values("actor.restarts") == {"sim Worker": 1}
+    assert meters.values("dead_letters") == {"sim Work": 1}
+
+
+async def test_many_actors_of_a_class_are_one_series_which_needs_no_turn_of_the_loop(
+    meters: Meters,
+) -> None:
+    async with ActorSystem("s") as system:
+        trace_messages(system, meter_provider=meters.provider)
+        refs = [await system.spawn(Worker) for _ in range(50)]
+        for ref in [*refs, await system.spawn(pool(Worker, 2))]:
+            ref.tell_nowait(Work())
+        assert meters.values("mailbox.size") == {"s Worker": 51}
+        await meters.until("mailbox.size", {"s Worker": 0})
+    assert list(meters.points("handler.duration")) == ["s Worker Work replied"]
+
+
+async def test_systems_share_a_provider_and_nothing_is_left_of_one_that_has_ended(
+    meters: Meters,
+) -> None:
+    tasks = asyncio.all_tasks()
+    async with ActorSystem("a") as one, ActorSystem("b") as other:
+        trace_messages(one, meter_provider=meters.provider)  # which the next call replaces
+        listeners = [trace_messages(it, meter_provider=meters.provider) for it in (one, other)]
+        for system in (one, other):
+            await (await system.spawn(Worker)).ask(Work())
+        await meters.until("mailbox.size", {"a Worker": 0, "b Worker": 0})
+        assert Meters().values("mailbox.size") == {}
+        listeners[1].cancel()
+        await (await other.spawn(Worker)).ask(Work())
+        assert meters.values("mailbox.size") == {"a Worker": 0}
+        assert [it.count for it in meters.points("ask.duration").values()] == [1, 1]
+    assert meters.values("mailbox.size") == {}
+    assert asyncio.all_tasks() == tasks
+    left = weakref.ref(one)
+    del one, other, system, listeners
+    await asyncio.sleep(0)  # the step that the shutdown has woken holds the system
+    gc.collect()
+    assert left() is None
+
+
+@pytest.mark.slow
+def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
+    script = """if True:
+        import asyncio, sys
+        from effactor import Actor, ActorSystem
+        from effactor.interpreters import trace_messages
+
+        class Idle(Actor):
+            def on_receive(self, message): ...
+
+        async def main():
+            async with ActorSystem("a") as one, ActorSystem("b") as other:
+                await (await one.spawn(Idle)).ask(1), await other.spawn(Idle)
+                assert "opentelemetry" not in sys.modules
+                trace_messages(one)
+                from opentelemetry import metrics
+                from opentelemetry.sdk.metrics import MeterProvider, export
+                reader = export.InMemoryMetricReader()
+                metrics.set_meter_provider(provider := MeterProvider([reader]))
+                trace_messages(other, meter_provider=provider)
+                [size] = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+                names = [it.attributes["effactor.system"] for it in size.data.data_points]
+                print(size.unit, *names)
+
+        asyncio.run(main())
+    """
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=False
+    )
+    assert (done.stdout, done.stderr) == ("{message} a b\n", "")
+
+
+@pytest.fixture(
+    params=["memory", *(pytest.param(it, marks=pytest.mark.slow) for it in ("redis", "kafka"))]
+)
+def broker(request: pytest.FixtureRequest) -> Any:
+    if request.param == "redis":
+        return RedisBroker(request.getfixturevalue("redis_server").url, prefix=f"{uuid4().hex}:")
+    if request.param == "kafka":
+        return KafkaBroker(request.getfixturevalue("kafka_server").address)
+    return MemoryBroker()
+
+
+async def test_the_lag_of_a_consumer_group_is_measured(meters: Meters, broker: Any) -> None:
+    name, may_go_on = uuid4().hex, asyncio.Event()
+    orders = topic(name, int)
+
+    class Billing(Actor[int]):
+        async def on_receive(self, message: int) -> None:
+            await may_go_on.wait()
+
+    async with ActorSystem("s", broker=broker) as system:
+        trace_messages(system, meter_provider=meters.provider)
+        await system.run_free(
+            free_subscribe(Subscription(orders, group=name), await system.spawn(Billing))
+        )
+        for number in range(3):
+            await system.publish(orders, number)
+        await meters.until("group.lag", {f"s {name} {name}": 3})
+        may_go_on.set()
+        await meters.until("group.lag", {f"s {name} {name}": 0})
+
+
+async def test_the_lag_of_a_stream_agent_is_measured(meters: Meters, broker: Any) -> None:
+    name, may_go_on = f"a{uuid4().hex}", asyncio.Event()
+    measure = partial(trace_messages, meter_provider=meters.provider)
+    app = App(name, broker=broker, on_system=measure)
+    orders = app.topic(name, value_type=int)
+
+    @app.agent(orders)
+    async def billing(stream: Any) -> None:
+        async for _ in stream:
+            await may_go_on.wait()
+
+    await app.start()
+    try:
+        for number in range(3):
+            await orders.send(value=number)
+        await meters.until("group.lag", {f"{name} {name} {billing.group}": 3})
+        may_go_on.set()
+        await meters.until("group.lag", {f"{name} {name} {billing.group}": 0})
+    finally:
+        may_go_on.set()
+        await app.stop()
+
+
+async def test_a_figure_that_cannot_be_read_is_left_out_with_one_warning(
+    meters: Meters, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def lost(*_: object) -> None:
+        raise ConnectionError
+
+    async with ActorSystem("s", broker=(broker := MemoryBroker())) as system:
+        trace_messages(system, meter_provider=meters.provider)
+        async with system.messages(Subscription(topic("t", int), group="g")):
+            await meters.until("group.lag", {"s t g": 0})
+            with monkeypatch.context() as patch:
+                patch.setattr(type(broker), "group", lost)
+                await meters.until("group.lag", {})
+            await meters.until("group.lag", {"s t g": 0})
+    assert caplog.messages == ["cannot read the metric effactor.group.lag: ConnectionError()"]
+
+
+@program
+def approval() -> Do[None, Any]:
+    if not (yield from free_signal("ok")):
+        yield from fail("refused")
+
+
+@pytest.fixture(params=["sqlite", pytest.param("temporal", marks=pytest.mark.slow)])
+def where(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
+    is_file = request.param == "sqlite"
+    return tmp_path / "runs.db" if is_file else request.getfixturevalue("temporal_server").new_url()
+
+
+async def test_durable_runs_are_counted_by_state(meters: Meters, where: Any) -> None:
+    ids = [uuid4().hex for _ in range(5)]
+    async with ActorSystem("s") as system:
+        trace_messages(system, meter_provider=meters.provider)
+        async with Durable(system, where, [approval]) as durable:
+            for each in ids:
+                await durable.start(approval(), id=each)
+            await durable.signal(ids[0], "ok", True)
+            await durable.signal(ids[1], "ok", False)
+            await durable.cancel(ids[2])
+            expected = {"s running": 2, "s succeeded": 1, "s failed": 1, "s cancelled": 1}
+            stuck = {"s stuck": 0} if isinstance(where, Path) else {}
+            await meters.until("durable.runs", expected | stuck)
+        await meters.until("durable.runs", {})
