@@ -4,26 +4,25 @@ After Wang, Wang, Athiwaratkun, Zhang, Zou, "Mixture-of-Agents Enhances Large La
 Capabilities", 2024. A layer is a flow.
 """
 
+# pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
+# pyright: reportUnknownArgumentType=false
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import reduce
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, final, overload
-
-from typing_extensions import override
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, final, overload
 
 from effactor._arguments import check_type, count, seconds
 from effactor._lazy import public_names
 from effactor._quoting import quoted
-from effactor.agents._system import AHEAD, AgentSystem
+from effactor.agents._system import AgentSystem, RunOptions
 from effactor.flow._constructors import agent, at_least, pure
 from effactor.flow._flow import Flow, is_flow
 from effactor.programs._typevars import In, Out, R, T
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeIs
-
     from effactor.actors._actor import Actor
     from effactor.actors._stopping import ShutdownMode
     from effactor.agents._run import AgentRun
@@ -158,7 +157,7 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
 
 def directed(given: Any) -> Any:
     """Convert the output of the previous layer to the input of the proposers."""
-    if not _is_output(given):
+    if not isinstance(given, LayerOutput):
         return given
     if given.directive is None:
         return given.result
@@ -167,22 +166,18 @@ def directed(given: Any) -> Any:
 
 def output(answer: Any) -> LayerOutput[Any]:
     """Convert the result of an aggregator to a layer's output."""
-    return answer if _is_output(answer) else LayerOutput(answer)
+    return answer if isinstance(answer, LayerOutput) else LayerOutput(answer)
 
 
 def result(answer: Any) -> Any:
     """Return the result of the last layer."""
-    return answer.result if _is_output(answer) else answer
+    return answer.result if isinstance(answer, LayerOutput) else answer
 
 
 def _several(what: str, given: Iterable[T]) -> list[T]:
     if isinstance(given, type) or not isinstance(given, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"{what} must be a list, got {quoted(given)}; write [...] around it")
     return list(given)
-
-
-def _is_output(value: object) -> TypeIs[LayerOutput[Any]]:
-    return isinstance(value, LayerOutput)
 
 
 def _flow_of(argument: str, member: Member) -> Flow[Any, Any]:
@@ -226,9 +221,7 @@ class MoASystem:
         tree: Flow[In, Out],
         input: In,  # noqa: A002 - the same
         run_id: str | None = None,
-        *,
-        timeout: float | None = None,
-        credits: int = AHEAD,  # noqa: A002 - the field's word
+        **options: Unpack[RunOptions],
     ) -> AgentRun[Out]:
         """Run a mixture of agents, and follow the events of all its agents.
 
@@ -236,15 +229,12 @@ class MoASystem:
             tree: The result of `moa_tree`, or any flow.
             input: The input of the first layer.
             run_id: See `AgentSystem.run`.
-            timeout: See `AgentSystem.run`.
-            credits: See `AgentSystem.run`.
+            options: `timeout` and `credits`; see `AgentSystem.run`.
 
         Returns:
             The run, for `async for event in system.run_stream(tree, question)`.
         """
-        return self.agent_system.run_flow_stream(
-            tree, input, run_id, timeout=timeout, credits=credits
-        )
+        return self.agent_system.run_flow_stream(tree, input, run_id, **options)
 
     async def shutdown(self, mode: ShutdownMode = "drain", timeout: float | None = 10.0) -> None:
         """Stop all agents; see `ActorSystem.shutdown`.
@@ -263,7 +253,3 @@ class MoASystem:
     async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - as the other takes them
         """Shut down the system."""
         await self.agent_system.__aexit__(*error)
-
-    @override
-    def __repr__(self) -> str:
-        return f"<MoASystem over {self.agent_system!r}>"

@@ -120,19 +120,13 @@ class Followed(Protocol):
 
     Attributes:
         trail: The span of the task that caused this message; None without a subscriber.
+        stream: Where the items go that its sender wants one by one; None if it wants a reply.
+        time_of_day: Returns the time of day.
     """
 
     trail: Span | None
-
-    @property
-    def stream(self) -> Outlet | None:
-        """Where the items go that its sender wants one by one; None if it wants a reply."""
-        ...
-
-    @property
-    def time_of_day(self) -> Callable[[], datetime]:
-        """What returns the time of day."""
-        ...
+    stream: Outlet | None
+    time_of_day: Callable[[], datetime]
 
 
 def outlet_of(envelope: Followed) -> Outlet | None:
@@ -165,19 +159,6 @@ class Span:
         envelope: The task's envelope.
         below: The tasks that it has asked for and that have not ended, in the order of their start.
     """
-
-    __slots__ = (
-        "_ended",
-        "_now",
-        "_parent",
-        "_parent_path",
-        "_parent_task_id",
-        "agent_path",
-        "below",
-        "envelope",
-        "follower",
-        "task_id",
-    )
 
     def __init__(self, envelope: Followed, task_id: str, agent_path: str) -> None:
         """Begin; what the agent asks others from now on belongs to it."""

@@ -7,12 +7,13 @@ import warnings
 from asyncio import CancelledError
 from collections import deque
 from contextlib import suppress
+from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Any, Generic
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
-from effactor.agents._events import StreamEvent, StreamResult, TaskEvent
+from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
 from effactor_interpreters.runtime.asking.ask import join
@@ -34,11 +35,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
 
-Out_co = TypeVar("Out_co", covariant=True, default=Any)
-
 _END: Any = object()
 
 
+@dataclass(eq=False, repr=False)
 class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
     """A run of an agent. It starts when it is iterated or awaited.
 
@@ -50,34 +50,17 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         run_id: Name of the run. It is in every event, and in the path of the agent.
     """
 
-    def __init__(
-        self,
-        system: System,
-        agent: Callable[[], Actor[Any]],
-        task: Task[Any],
-        timeout: float | None,
-        ahead: int,
-        ended: Callable[[AgentRun[Any]], object],
-    ) -> None:
-        """Begin nothing yet.
+    _system: System
+    _agent: Callable[[], Actor[Any]]
+    _task: Task[Any]  # its id is the run's
+    _timeout: float | None
+    _ahead: int  # how many events it may be ahead of its reader
+    _ended: Callable[[AgentRun[Any]], object]  # called when it has ended, perhaps more than once
 
-        Args:
-            system: The actor system of the agent.
-            agent: Its class, or a function that makes it.
-            task: Its task, whose id is the run's.
-            timeout: Seconds for the whole run; None for no limit.
-            ahead: How many events it may be ahead of its reader.
-            ended: Called with the run when it has ended, perhaps more than once.
-        """
+    def __post_init__(self) -> None:
+        """Begin nothing yet."""
         super().__init__()
-        assert task.id is not None
-        self.run_id: str = task.id
-        self._system = system
-        self._agent = agent
-        self._task = task
-        self._timeout = timeout
-        self._ahead = ahead
-        self._ended = ended
+        self.run_id: str = self._task.id or ""
         self._cell: Cell | None = None
         self._items: Any = None
         self._timer: Any = None
@@ -139,7 +122,6 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             )
 
     async def _next(self) -> TaskEvent:
-        item: Any = _END
         try:
             while not self._over:
                 items = self._items
@@ -169,15 +151,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
                     self._result, self._failure = None, self._too_late()
                 await self._end("graceful")
                 self._error = self._failure
-        return self._next_of_rest()
-
-    def _next_of_rest(self) -> TaskEvent:
         if self._rest:
             return self._rest.popleft()
-        error, self._error = self._error, None
-        if error is not None:
-            raise error
-        raise StopAsyncIteration
+        last, self._error = self._error, None
+        raise StopAsyncIteration if last is None else last
 
     async def _fail(self, error: Exception) -> None:
         """Stop what still runs after an error, which is raised after the events that are left."""
@@ -261,17 +238,17 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             return system.loop.create_future()
         return Wait(system.cells.get(f"/{self.run_id}"), START_OF)
 
-    def _give_up_waiting(self) -> None:
+    def _interrupt(self) -> None:
         if self._predecessor is not None and not self._predecessor.done():
             self._predecessor.set_result(None)
+        if self._cell is not None:
+            self._system.stop_cell(self._cell, "now")
 
     def _time_out(self) -> None:
         """Interrupt all that runs. The events of its end still come, and then `AskTimeout`."""
         # A run that has its result is in time, even if its events are still being read.
         self._late = not (self._over or self._aborted or (self._items and self._items.is_ended))
-        self._give_up_waiting()
-        if self._cell is not None:
-            self._system.stop_cell(self._cell, "now")
+        self._interrupt()
 
     async def _end(self, mode: StopManner) -> None:
         """Stop what still runs, and wait for its end."""
@@ -332,12 +309,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         `CANCELLED`. A run that has not started never starts. A run that already has its result
         keeps it.
         """
-        cell = self._cell
         self._aborted = self._aborted or not self._over
-        self._give_up_waiting()
-        if cell is not None:
-            self._system.stop_cell(cell, "now")
-            await join(cell)
+        self._interrupt()
+        if self._cell is not None:
+            await join(self._cell)
         self._ended(self)
 
     @override

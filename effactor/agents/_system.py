@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from inspect import isawaitable
 from itertools import count
-from typing import TYPE_CHECKING, Any, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, Self, TypeAlias, TypedDict
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from typing_extensions import Unpack, override
@@ -35,8 +35,12 @@ if TYPE_CHECKING:
 Catalogue: TypeAlias = "list[tuple[ActorRef[Any], AgentCard]]"
 """Living agents, each with its card."""
 
-AHEAD = 256
-"""The default number of events that a run can produce before they are read."""
+
+class RunOptions(TypedDict, total=False):
+    """The options of `AgentSystem.run`."""
+
+    timeout: float | None
+    credits: int
 
 
 class _Runs:
@@ -97,7 +101,7 @@ class AgentSystem:
         run_id: str | None = None,
         *,
         timeout: float | None = None,
-        credits: int = AHEAD,  # noqa: A002 - the field's word
+        credits: int = 256,  # noqa: A002 - the field's word
     ) -> AgentRun[Out]:
         """Start a new agent for one task, and follow its events.
 
@@ -159,9 +163,7 @@ class AgentSystem:
         flow: Flow[In, Out],
         input: In,  # noqa: A002 - as in `run`
         run_id: str | None = None,
-        *,
-        timeout: float | None = None,
-        credits: int = AHEAD,  # noqa: A002 - the field's word
+        **options: Unpack[RunOptions],
     ) -> AgentRun[Out]:
         """Run a flow, and follow the events of all its agents.
 
@@ -169,18 +171,13 @@ class AgentSystem:
             flow: The flow.
             input: Its input.
             run_id: See `run`.
-            timeout: See `run`.
-            credits: See `run`.
+            options: `timeout` and `credits`; see `run`.
 
         Returns:
             The run, as for a single agent that does the task of the whole flow.
         """
         a_flow("run_flow_stream", "flow", flow)
-
-        def agent() -> AgentActor[In, Out]:
-            return FlowAgent(flow)
-
-        return self.run(agent, input, run_id, timeout=timeout, credits=credits)
+        return self.run(lambda: FlowAgent(flow), input, run_id, **options)
 
     async def abort(self, run_id: str) -> bool:
         """Interrupt a run at once, with all agents that work for it.
@@ -263,10 +260,7 @@ class AgentSystem:
         """
         a_function("discover_one", "match", match, "the one that fits")
         chosen: Any = match(self.agents())
-        found: tuple[ActorRef[Any], AgentCard] | None = (
-            await chosen if isawaitable(chosen) else chosen
-        )
-        return found
+        return await chosen if isawaitable(chosen) else chosen  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ the end
 
@@ -287,7 +281,3 @@ class AgentSystem:
     async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - as the other takes them
         """Shut down the actor system."""
         await self.actor_system.__aexit__(*error)
-
-    @override
-    def __repr__(self) -> str:
-        return f"<AgentSystem over {self.actor_system!r}>"

@@ -19,6 +19,7 @@ from effactor.flow._constructors import (
     race,
     zip_all,
 )
+from effactor.flow._mermaid import to_mermaid
 from effactor.flow._nodes import (
     BadFlow,
     Continue,
@@ -28,15 +29,11 @@ from effactor.flow._nodes import (
     LoopExhausted,
     NoBranch,
 )
+from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
+from effactor.flow._serialization.names import Registry
+from effactor.flow._serialization.reading import from_dict
+from effactor.flow._serialization.writing import schema, to_dict
 from effactor.flow.quorum import QuorumResult
-
-if TYPE_CHECKING:
-    from effactor.flow._mermaid import to_mermaid
-    from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
-    from effactor.flow._serialization.names import Registry
-    from effactor.flow._serialization.reading import from_dict
-    from effactor.flow._serialization.writing import schema, to_dict
-
 
 __all__ = [
     "BadFlow",
@@ -70,18 +67,5 @@ __all__ = [
     "zip_all",
 ]
 
-# These names load their module at their first use, so that the import is quick.
-_HOMES = {
-    "Registry": "effactor.flow._serialization.names",
-    "from_dict": "effactor.flow._serialization.reading",
-    "from_json": "effactor.flow._serialization.json_yaml",
-    "from_yaml": "effactor.flow._serialization.json_yaml",
-    "schema": "effactor.flow._serialization.writing",
-    "to_dict": "effactor.flow._serialization.writing",
-    "to_json": "effactor.flow._serialization.json_yaml",
-    "to_mermaid": "effactor.flow._mermaid",
-    "to_yaml": "effactor.flow._serialization.json_yaml",
-}
-
 if not TYPE_CHECKING:
-    __getattr__, __dir__ = public_names(__name__, _HOMES)
+    __getattr__, __dir__ = public_names(__name__)

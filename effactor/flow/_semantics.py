@@ -174,8 +174,8 @@ class Place(NamedTuple):
                 return self.expand(following, output)
             case nodes.Map():
                 return call(flow.function, output)
-            case nodes.FlatMap():
-                return FlatMap(call(flow.next, output), partial(self._made, output))
+            case nodes.FlatMap(next=function) if callable(function):
+                return FlatMap(call(function, output), partial(self._made, output))
             case nodes.Branch():
                 for kind, following in flow.mapping:
                     if isinstance(output, kind):
@@ -254,7 +254,7 @@ def call(function: Callable[..., Any], *given: Any) -> Run:
 
 
 def _either(predicate: Callable[[Any], Any], value: Any, then: Run, otherwise: Run) -> Run:
-    truth = FlatMap(call(predicate, value), partial(call, bool))
+    truth: Run = FlatMap(call(predicate, value), partial(call, bool))
     return FlatMap(truth, lambda is_true: then if is_true else otherwise)
 
 
@@ -356,8 +356,8 @@ def _at_least(needed: int, runs: list[Run]) -> Run:
         succeeded = tuple(each for index, each in enumerate(outputs) if index not in failures)
         return QuorumResult(succeeded, in_order())
 
-    attempts = tuple(Lash(run, partial(failed, index)) for index, run in enumerate(runs))
-    return Map(_gather(attempts), counted)
+    attempts: list[Run] = [Lash(run, partial(failed, index)) for index, run in enumerate(runs)]
+    return Map(_gather(tuple(attempts)), counted)
 
 
 @program

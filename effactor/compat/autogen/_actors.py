@@ -8,7 +8,7 @@ import logging
 import warnings
 from collections import OrderedDict
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final, final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
@@ -29,7 +29,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.runtime.virtual.activation import Activation, Activations
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from effactor.actors._middleware import Middleware
     from effactor.actors._stopping import ShutdownMode
@@ -100,7 +100,7 @@ class Agents:
     def __init__(self, engine: AgentEngine) -> None:
         self._engine = engine
         self._builders: dict[str, tuple[Callable[..., Any], int, type[Any] | None]] = {}
-        self.unfinished: dict[AgentId, Awaitable[Agent]] = {}
+        self.unfinished: dict[AgentId, Awaitable[Agent] | Exception] = {}
         self.built: dict[AgentId, Agent] = {}
 
     def register(self, type_: str, builder: Any, expected: type[Any] | None) -> None:
@@ -143,10 +143,9 @@ class Agents:
                 with AgentInstantiationContext.populate_context(context):
                     made = builder(*context[:takes])
                 if not inspect.isawaitable(made):
-                    agent = self.built[agent_id] = self._checked(agent_id, made)
-                    return agent
+                    return self._keep(agent_id, made)
             except Exception as error:
-                made = _Failed(error)
+                made = error
             self.unfinished[agent_id] = made
         return self.built.get(agent_id)
 
@@ -158,9 +157,11 @@ class Agents:
         agent = self.begin(agent_id)
         if agent is None:
             try:
+                made = self.unfinished[agent_id]
+                if isinstance(made, Exception):
+                    raise made
                 with AgentInstantiationContext.populate_context((self._engine, agent_id)):
-                    made = await self.unfinished[agent_id]
-                agent = self.built[agent_id] = self._checked(agent_id, made)
+                    agent = self._keep(agent_id, await made)
             except BaseException as error:
                 if EVENTS.isEnabledFor(logging.INFO):
                     EVENTS.info(AgentConstructionExceptionEvent(agent_id=agent_id, exception=error))
@@ -169,14 +170,14 @@ class Agents:
                 del self.unfinished[agent_id]
         return agent
 
-    def _checked(self, agent_id: AgentId, agent: Agent) -> Agent:
-        _, _, expected = self._builders[agent_id.type]
-        expected = expected or Agent
+    def _keep(self, agent_id: AgentId, agent: Agent) -> Agent:
+        expected = self._builders[agent_id.type][2] or Agent
         if not isinstance(agent, expected):
             raise ValueError(  # noqa: TRY004 - AutoGen raises it, too
                 f"the builder of {agent_id.type!r} must return an agent of the class "
                 f"{expected.__name__}, got {quoted(agent)}"
             )
+        self.built[agent_id] = agent
         return agent
 
     async def forget(self, agent_id: AgentId) -> None:
@@ -185,26 +186,14 @@ class Agents:
         if agent is not None:
             await agent.close()
 
-    async def close(self, errors: Observer) -> None:
+    async def close(self, errors: list[Exception]) -> None:
         """Close all agents, in the order in which they were built."""
         built, self.built = self.built, {}
         for agent in built.values():
             try:
                 await agent.close()
             except Exception as error:
-                errors.keep(error)
-
-
-@final
-class _Failed:
-    """Raises what a builder has raised, when it is awaited."""
-
-    def __init__(self, error: Exception) -> None:
-        self._error = error
-
-    def __await__(self) -> Generator[Any, None, Agent]:
-        raise self._error
-        yield
+                errors.append(error)
 
 
 _PATIENCE: Final = 5.0

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
     F = TypeVar("F", bound=Method)
     A = TypeVar("A", bound="type[RoutedAgent]")
+    Subscriptions = Iterable[Subscription]
     Match = Callable[[Any, MessageContext], bool]
 
 _SEND: Final = opmap["SEND"]
@@ -255,11 +256,8 @@ class RoutedAgent:
             Unhandled: If its sender waits for a reply.
         """
         if ctx.is_rpc:
-            handled = (
-                kind.__name__ + each.condition
-                for kind, several in self._handlers.items()
-                for each in several
-            )
+            known = self._handlers
+            handled = (kind.__name__ + each.condition for kind in known for each in known[kind])
             raise Unhandled(str(self.id), message, tuple(dict.fromkeys(handled)))
 
     async def send_message(
@@ -339,9 +337,7 @@ class ClosureAgent(RoutedAgent):
         closure: Method,
         *,
         description: str = "",
-        subscriptions: Callable[
-            [], Iterable[Subscription] | Awaitable[Iterable[Subscription]]
-        ] = tuple,
+        subscriptions: Callable[[], Subscriptions | Awaitable[Subscriptions]] = tuple,
         skip_direct_message_subscription: bool = False,
     ) -> AgentType:
         """Register a function as the handler of a new type of agents.

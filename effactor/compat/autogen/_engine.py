@@ -445,7 +445,7 @@ class LocalAgentEngine:
         except RuntimeError:
             self._turns.closed = False
             raise
-        await self._agents.close(self._observer)
+        await self._agents.close(self._observer.errors)
         self._observer.raise_errors()
 
     async def _is_quiet(self) -> bool:

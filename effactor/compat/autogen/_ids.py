@@ -212,7 +212,10 @@ class TopicPrefixSubscription(TopicSubscription):
     """Subscribes agents of a type to all topics with a prefix."""
 
     def __init__(
-        self, topic_type_prefix: str, agent_type: str | AgentType, id: str | None = None  # noqa: A002
+        self,
+        topic_type_prefix: str,
+        agent_type: str | AgentType,
+        id: str | None = None,  # noqa: A002
     ) -> None:
         super().__init__(f"{topic_type_prefix}*", agent_type, id)
         self.topic_type_prefix: str = topic_type_prefix

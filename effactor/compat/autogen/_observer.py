@@ -7,7 +7,7 @@ import logging
 from contextlib import nullcontext
 from dataclasses import dataclass, fields
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast
 
 from typing_extensions import TypeVar, override
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from effactor.compat.autogen._agents import Agent
     from effactor.compat.autogen._contexts import Delivery
 
+Receiver: TypeAlias = AgentId | MessageChannel | None
 M_contra = TypeVar("M_contra", contravariant=True)
 
 EVENT_LOGGER_NAME: Final = "agentopera.core.events"
@@ -60,18 +61,18 @@ class _Record:
         return json.dumps(told | {"type": type(self).__name__.removesuffix("Event")})
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class MessageEvent(_Record):
     """A message was sent, or was delivered."""
 
     payload: str
     sender: AgentId | None
-    receiver: AgentId | MessageChannel | None
+    receiver: Receiver
     kind: MessageKind
     delivery_stage: DeliveryStage
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class MessageHandlerExceptionEvent(_Record):
     """A handler raised an exception."""
 
@@ -80,7 +81,7 @@ class MessageHandlerExceptionEvent(_Record):
     exception: BaseException
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class AgentConstructionExceptionEvent(_Record):
     """The builder of an agent raised an exception."""
 
@@ -140,9 +141,7 @@ class Observer:
     """What an engine tells of its messages. The engine asks first whether anybody listens."""
 
     def __init__(self, provider: TracerProvider | None, *, ignores_errors: bool) -> None:
-        self._tracer = (
-            None if provider is None else provider.get_tracer("effactor LocalAgentEngine")
-        )
+        self._tracer = provider.get_tracer("effactor LocalAgentEngine") if provider else None
         if provider is not None:
             # Imported here, because only users with a provider have installed the library.
             from opentelemetry import context, trace
@@ -150,7 +149,7 @@ class Observer:
             self._kinds = trace.SpanKind
             self._here = context.get_current  # what `_span` takes as a parent
         self._ignores_errors = ignores_errors
-        self._errors: list[Exception] = []
+        self.errors: list[Exception] = []
         self._serializers: dict[str, MessageSerializer[Any]] = {}
 
     @property
@@ -216,19 +215,13 @@ class Observer:
         self,
         message: Any,
         sender: AgentId | None,
-        receiver: AgentId | MessageChannel | None,
+        receiver: Receiver,
         kind: MessageKind,
         stage: DeliveryStage,
     ) -> None:
         if EVENTS.isEnabledFor(logging.INFO):
-            event = MessageEvent(
-                payload=payload_of(message, self._serializers),
-                sender=sender,
-                receiver=receiver,
-                kind=kind,
-                delivery_stage=stage,
-            )
-            EVENTS.info(event)
+            payload = payload_of(message, self._serializers)
+            EVENTS.info(MessageEvent(payload, sender, receiver, kind, stage))
 
     def _mark(self, delivery: Delivery) -> None:
         delivery.is_observed = True
@@ -236,11 +229,7 @@ class Observer:
             delivery.trace = self._here()
 
     def _span(
-        self,
-        operation: str,
-        destination: AgentId | MessageChannel | None,
-        message: Any,
-        parent: Any = None,
+        self, operation: str, destination: Receiver, message: Any, parent: Any = None
     ) -> AbstractContextManager[Any]:
         """Make the span `create`, `send`, `publish`, `process` or `ack` of a `with` block.
 
@@ -270,22 +259,15 @@ class Observer:
         """Learn what a handler raised; return whether it is kept for `raise_errors`."""
         if EVENTS.isEnabledFor(logging.INFO):
             payload = payload_of(delivery.message, self._serializers)
-            event = MessageHandlerExceptionEvent(
-                payload=payload, handling_agent=agent, exception=error
-            )
-            EVENTS.info(event)
+            EVENTS.info(MessageHandlerExceptionEvent(payload, agent, error))
         if delivery.context.is_rpc or self._ignores_errors or not isinstance(error, Exception):
             return False
-        self._errors.append(error)
+        self.errors.append(error)
         return True
-
-    def keep(self, error: Exception) -> None:
-        """Keep an error for `raise_errors`."""
-        self._errors.append(error)
 
     def raise_errors(self) -> None:
         """Raise the errors that were kept: one as it is, several as a group."""
-        errors, self._errors = self._errors, []
+        errors, self.errors = self.errors, []
         if len(errors) == 1:
             raise errors[0]
         if errors:

@@ -84,15 +84,8 @@ def _mappings_and_lists(form: Any) -> list[Any]:
     return [each for each in values if is_mapping(each) or is_list(each)]
 
 
-def flaws(tree: Any) -> list[str]:
-    """Find what must be refused before the text is turned into values.
-
-    Args:
-        tree: The first node; None for an empty text.
-
-    Returns:
-        Problems with their lines: aliases without an end.
-    """
+def endless_aliases(tree: Any) -> list[str]:
+    """Say why no reader comes to the end of a tree of YAML nodes; *tree* is None for no text."""
     found = None if tree is None else _too_much(tree, _inside, _length)
     if found is None:
         return []
@@ -112,22 +105,16 @@ def line_of(tree: Any, way: tuple[object, ...]) -> int:
     Returns:
         The line's number, from 1.
     """
-    node = tree
-    line = 1 if node is None else _line(node)
+    node, line = tree, 1 if tree is None else _line(tree)
     for each in way:
-        parts = _value(node)
-        # Of a mapping the value is a list, too: of pairs of nodes.
-        if parts and parts[0].__class__ is tuple:
+        if getattr(node, "id", None) == "mapping":
             key = each if isinstance(each, str) else quoted(each)  # as a number is written
-            found: Any = next((pair for pair in parts if pair[0].value == key), None)
-            if found is None:
-                break
-            line, node = _line(found[0]), found[1]
-        elif isinstance(each, int) and each < len(parts):
-            node = parts[each]
-            line = _line(node)
+            found = [pair for pair in node.value if pair[0].value == key]
         else:
+            found = [(part, part) for index, part in enumerate(_value(node)) if index == each]
+        if not found:
             break
+        line, node = _line(found[0][0]), found[0][1]
     return line
 
 

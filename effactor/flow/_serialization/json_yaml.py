@@ -11,7 +11,7 @@ from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
 from effactor.flow._checking import Checking, Problem
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import flaws, line_of
+from effactor.flow._serialization.documents import endless_aliases, line_of
 from effactor.flow._serialization.names import registry_of
 from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place
 from effactor.flow._serialization.writing import to_dict
@@ -75,8 +75,7 @@ def from_json(text: str, registry: Names) -> Flow[Any, Any]:
     Raises:
         BadFlow: If it is not JSON, or not a flow.
     """
-    _a_text("from_json", text)
-    return _of_json(text, Reading(registry_of("from_json", registry)))
+    return _of_json(text, _reading("from_json", text, registry))
 
 
 def _of_json(text: str, reading: Reading) -> Flow[Any, Any]:
@@ -107,8 +106,7 @@ def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
         BadFlow: If it is not YAML, or not a flow. The error names the lines.
         ModuleNotFoundError: If PyYAML is not installed.
     """
-    _a_text("from_yaml", text)
-    return _of_yaml(text, Reading(registry_of("from_yaml", registry)))
+    return _of_yaml(text, _reading("from_yaml", text, registry))
 
 
 def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
@@ -119,7 +117,7 @@ def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
         loader: Any = Loader(text)
         tree = loader.get_single_node()
         twice = [f"line {line}: {quoted(key)} {TWICE}" for line, key in sorted(loader.repeated)]
-        wrong = flaws(tree) or twice
+        wrong = endless_aliases(tree) or twice
         # Only now: making values of endless aliases would never end.
         data = None if wrong or tree is None else loader.construct_document(tree)
     except yaml.YAMLError as error:
@@ -158,5 +156,6 @@ def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return made
 
 
-def _a_text(where: str, text: Any) -> None:
+def _reading(where: str, text: Any, registry: Names) -> Reading:
     check_type(where, "text", text, str, "a string", "; for a file use path.read_text()")
+    return Reading(registry_of(where, registry))
