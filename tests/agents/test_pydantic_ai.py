@@ -49,7 +49,7 @@ def with_tools(*tools: Callable[[Any], Awaitable[object]]) -> Agent[Any, Ticket]
     from pydantic_ai.models.test import TestModel
 
     model = TestModel(custom_output_args={"title": "fire", "urgent": True})
-    no_arguments = {"type": "object", "properties": {}}
+    no_arguments: dict[str, Any] = {"type": "object", "properties": {}}
     made = [
         Tool[Any].from_schema(each, each.__name__, None, no_arguments, takes_ctx=True)
         for each in tools
