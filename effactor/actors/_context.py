@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeVar, Unpack
 
 from effactor.programs._typevars import In, M, Out, R, T
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
 
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import Asking, SendOptions, Streaming
     from effactor.actors._message import Message, Query
     from effactor.actors._ref import ActorRef, ReplyIterator
     from effactor.agents._events import StreamItem
@@ -28,6 +28,15 @@ R2 = TypeVar("R2")
 
 if TYPE_CHECKING:
     AnAgent: TypeAlias = Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]]
+
+    # The keywords of the methods, for their overloads.
+    class AskingChild(Asking, total=False):
+        name: str | None
+
+    class AskingSeveral(Asking, total=False):
+        concurrency: int | None
+
+    class StreamingChild(AskingChild, Streaming): ...
 
 
 class Orchestration(Protocol):
@@ -49,48 +58,23 @@ class Orchestration(Protocol):
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: Query[M, R, Any],
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[AskingChild],
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self,
-        target: AnAgent[In, Out],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        options: SendOptions | None = None,
+        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[AskingChild]
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: M,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        options: SendOptions | None = None,
+        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[AskingChild]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
-        self,
-        target: str,
-        message: Message[R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, target: str, message: Message[R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self,
-        target: str,
-        message: object,
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, target: str, message: object, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     def ask(
         self,
@@ -123,37 +107,19 @@ class Orchestration(Protocol):
     def sequence(
         self,
         asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[AskingSeveral],
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def sequence(
-        self,
-        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[AnAgent[In, Out], Task[In]]], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
     @overload
     def sequence(
-        self,
-        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[TaskResult[Any]]]: ...
     @overload
     def sequence(
-        self,
-        asks: Iterable[tuple[Any, Any]],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[Any, Any]], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]: ...
     def sequence(
         self,
@@ -184,50 +150,29 @@ class Orchestration(Protocol):
         self,
         inputs: Iterable[Query[M, R, Any]],
         target: Callable[[], Actor[M]] | ActorRef[M],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[AskingSeveral],
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def traverse(
         self,
         inputs: Iterable[Task[In] | In],
         target: AnAgent[In, Out],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[AskingSeveral],
     ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
     @overload
     def traverse(
         self,
         inputs: Iterable[M],
         target: Callable[[], Actor[M]] | ActorRef[M],
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[AskingSeveral],
     ) -> Coroutine[Any, Any, list[Any]]: ...
     @overload
     def traverse(
-        self,
-        inputs: Iterable[Message[R, Any]],
-        target: str,
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, inputs: Iterable[Message[R, Any]], target: str, **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def traverse(
-        self,
-        inputs: Iterable[object],
-        target: str,
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, inputs: Iterable[object], target: str, **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]: ...
     def traverse(
         self,
@@ -262,33 +207,19 @@ class Orchestration(Protocol):
     def race(
         self,
         asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def race(
-        self,
-        asks: Iterable[tuple[AnAgent[In, Out], Task[In]]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[AnAgent[In, Out], Task[In]]], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def race(
-        self,
-        asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[AnAgent[Any, Any], Task[Any]]], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, TaskResult[Any]]: ...
     @overload
     def race(
-        self,
-        asks: Iterable[tuple[Any, Any]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Iterable[tuple[Any, Any]], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     def race(
         self, asks: Any, *, timeout: float | None = None, options: SendOptions | None = None
@@ -317,36 +248,25 @@ class Orchestration(Protocol):
         self,
         a: tuple[Callable[[], Actor[M]] | ActorRef[M], Query[M, R, Any]],
         b: tuple[Callable[[], Actor[M2]] | ActorRef[M2], Query[M2, R2, Any]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
     def zip(
         self,
         a: tuple[AnAgent[In, Out], Task[In]],
         b: tuple[AnAgent[In2, Out2], Task[In2]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, tuple[TaskResult[Out], TaskResult[Out2]]]: ...
     @overload
     def zip(
         self,
         a: tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],
         b: tuple[Callable[[], Actor[M2]] | ActorRef[M2] | str, Query[Any, R2, Any]],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
     def zip(
-        self,
-        a: tuple[Any, Any],
-        b: tuple[Any, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, a: tuple[Any, Any], b: tuple[Any, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, tuple[Any, Any]]: ...
     def zip(
         self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
@@ -372,53 +292,26 @@ class Orchestration(Protocol):
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: Query[M, list[T], Any],
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        **how: Unpack[StreamingChild],
     ) -> ReplyIterator[T]: ...
     @overload
     def stream(
-        self,
-        target: AnAgent[In, Out],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[StreamingChild]
     ) -> ReplyIterator[StreamItem[Out]]: ...
     @overload
     def stream(
         self,
         target: Callable[[], Actor[M]] | ActorRef[M],
         message: M,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        **how: Unpack[StreamingChild],
     ) -> ReplyIterator[Any]: ...
     @overload
     def stream(
-        self,
-        target: str,
-        message: Message[list[T], Any],
-        *,
-        timeout: float | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        self, target: str, message: Message[list[T], Any], **how: Unpack[Streaming]
     ) -> ReplyIterator[T]: ...
     @overload
     def stream(
-        self,
-        target: str,
-        message: object,
-        *,
-        timeout: float | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        self, target: str, message: object, **how: Unpack[Streaming]
     ) -> ReplyIterator[Any]: ...
     def stream(
         self,

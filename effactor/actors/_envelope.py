@@ -287,6 +287,12 @@ class Asking(TypedDict, total=False):
     options: SendOptions | None
 
 
+class Streaming(Asking, total=False):
+    """Keywords of the methods that ask for a streamed reply, for their overloads."""
+
+    credits: int
+
+
 def _named(headers: Any) -> dict[str, Any]:
     """Check and copy headers."""
     if isinstance(headers, Mapping):

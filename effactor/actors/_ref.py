@@ -31,7 +31,7 @@ from types import MethodType
 from typing import TYPE_CHECKING, Any, Generic, Literal, Never, Protocol, Self, final, overload
 from zlib import crc32
 
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
     from concurrent.futures import Future
 
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import Asking, SendOptions, Streaming
     from effactor.actors._message import Query
     from effactor.agents._events import StreamItem
     from effactor.agents._task import Assignment, Task, TaskResult
@@ -212,25 +212,13 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         return self._binding.is_alive
 
     @overload
-    async def ask(
-        self,
-        message: Query[M_contra, R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> R: ...
+    async def ask(self, message: Query[M_contra, R, Any], **how: Unpack[Asking]) -> R: ...
     @overload
     async def ask(
-        self: ActorRef[Assignment[In, Out]],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self: ActorRef[Assignment[In, Out]], message: Task[In], **how: Unpack[Asking]
     ) -> TaskResult[Out]: ...
     @overload
-    async def ask(
-        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Any: ...
+    async def ask(self, message: M_contra, **how: Unpack[Asking]) -> Any: ...
     async def ask(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
@@ -280,24 +268,14 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
     @overload
     def ask_nowait(
-        self,
-        message: Query[M_contra, R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Query[M_contra, R, Any], **how: Unpack[Asking]
     ) -> Awaitable[R]: ...
     @overload
     def ask_nowait(
-        self: ActorRef[Assignment[In, Out]],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self: ActorRef[Assignment[In, Out]], message: Task[In], **how: Unpack[Asking]
     ) -> Awaitable[TaskResult[Out]]: ...
     @overload
-    def ask_nowait(
-        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Awaitable[Any]: ...
+    def ask_nowait(self, message: M_contra, **how: Unpack[Asking]) -> Awaitable[Any]: ...
     def ask_nowait(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Awaitable[Any]:
@@ -332,16 +310,10 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
     @overload
     def ask_threadsafe(
-        self,
-        message: Query[M_contra, R, Any],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Query[M_contra, R, Any], **how: Unpack[Asking]
     ) -> Future[R]: ...
     @overload
-    def ask_threadsafe(
-        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Future[Any]: ...
+    def ask_threadsafe(self, message: M_contra, **how: Unpack[Asking]) -> Future[Any]: ...
     def ask_threadsafe(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Future[Any]:
@@ -368,31 +340,14 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
     @overload
     def ask_stream(
-        self,
-        message: Query[M_contra, list[T], Any],
-        *,
-        timeout: float | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        self, message: Query[M_contra, list[T], Any], **how: Unpack[Streaming]
     ) -> ReplyIterator[T]: ...
     @overload
     def ask_stream(
-        self: ActorRef[Assignment[In, Out]],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
+        self: ActorRef[Assignment[In, Out]], message: Task[In], **how: Unpack[Streaming]
     ) -> ReplyIterator[StreamItem[Out]]: ...
     @overload
-    def ask_stream(
-        self,
-        message: M_contra,
-        *,
-        timeout: float | None = None,
-        credits: int = 16,
-        options: SendOptions | None = None,
-    ) -> ReplyIterator[Any]: ...
+    def ask_stream(self, message: M_contra, **how: Unpack[Streaming]) -> ReplyIterator[Any]: ...
     def ask_stream(
         self,
         message: Any,
@@ -463,24 +418,14 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     # A message may declare a reply or not: the overloads overlap, and the first wins.
     @overload
     def free_ask(  # type: ignore[overload-overlap]
-        self,
-        message: Query[M_contra, R, E],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, message: Query[M_contra, R, E], **how: Unpack[Asking]
     ) -> Program[R, AskFailed | E]: ...
     @overload
     def free_ask(
-        self: ActorRef[Assignment[In, Out]],
-        message: Task[In],
-        *,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self: ActorRef[Assignment[In, Out]], message: Task[In], **how: Unpack[Asking]
     ) -> Program[TaskResult[Out], AskFailed]: ...
     @overload
-    def free_ask(
-        self, message: M_contra, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Program[Any, AskFailed]: ...
+    def free_ask(self, message: M_contra, **how: Unpack[Asking]) -> Program[Any, AskFailed]: ...
     def free_ask(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:

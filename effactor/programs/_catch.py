@@ -48,37 +48,19 @@ class Catching(Generic[E]):
         return Recovering(self.classes, handler)
 
 
-# One parameter a class: mypy would join the classes of `*errors` to a common base.
-@overload
-def catch(error: type[E], /) -> Catching[E]: ...
-@overload
-def catch(a: type[E], b: type[E2], /) -> Catching[E | E2]: ...
-@overload
-def catch(a: type[E], b: type[E2], c: type[E3], /) -> Catching[E | E2 | E3]: ...
-@overload
-def catch(a: type[E], b: type[E2], c: type[E3], d: type[E4], /) -> Catching[E | E2 | E3 | E4]: ...
-@overload
-def catch(
-    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], /
-) -> Catching[E | E2 | E3 | E4 | E5]: ...
-@overload
-def catch(
-    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], f: type[E6], /
-) -> Catching[E | E2 | E3 | E4 | E5 | E6]: ...
-@overload
-def catch(
-    a: type[E], b: type[E2], c: type[E3], d: type[E4], e: type[E5], f: type[E6], g: type[E7], /
-) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7]: ...
+# One parameter a class: mypy would join the classes of `*errors` to a common base. Both checkers
+# drop the type variable of a class that is left out from the union.
+# pyright: reportInvalidTypeVarUse=false
 @overload
 def catch(
     a: type[E],
-    b: type[E2],
-    c: type[E3],
-    d: type[E4],
-    e: type[E5],
-    f: type[E6],
-    g: type[E7],
-    h: type[E8],
+    b: type[E2] = ...,
+    c: type[E3] = ...,
+    d: type[E4] = ...,
+    e: type[E5] = ...,
+    f: type[E6] = ...,
+    g: type[E7] = ...,
+    h: type[E8] = ...,
     /,
 ) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7 | E8]: ...
 @overload

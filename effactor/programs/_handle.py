@@ -24,93 +24,48 @@ G4 = TypeVar("G4")
 G5 = TypeVar("G5")
 
 
-# For each number of handlers up to five there are four overloads, for the reasons that
-# `race` gives. Six and more are an `Entry` each: pyright unites their effects, and mypy
-# takes a common base, which may be all effects. mypy needs the last overload where the
-# result is to handle fewer effects than these do.
+# There are four overloads for two to five handlers, for the reasons that `race` gives. Six and
+# more are an `Entry` each: pyright unites their effects, and mypy takes a common base, which may be
+# all effects. mypy needs the last overload where the result is to handle fewer effects than these.
+# pyright: reportInvalidTypeVarUse=false
 @overload
 def handle(effect: type[Answerable[F, R]], /) -> Handler[F, R]: ...
 @overload
 def handle(entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
 @overload
-def handle(a: Handling[F1], b: Handling[F2], /) -> Handling[F1 | F2]: ...
-@overload
-def handle(  # type: ignore[overload-overlap]
-    a: Handling[F1, Never, G1], b: Handling[F2, Never, G2], /
-) -> Handling[F1 | F2, Never, G1 | G2]: ...
-@overload
-def handle(a: Handling[F1, E1], b: Handling[F2, E2], /) -> Handling[F1 | F2, E1 | E2]: ...
-@overload
 def handle(
-    a: Handling[F1, E1, G1], b: Handling[F2, E2, G2], /
-) -> Handling[F1 | F2, E1 | E2, G1 | G2]: ...
-@overload
-def handle(a: Handling[F1], b: Handling[F2], c: Handling[F3], /) -> Handling[F1 | F2 | F3]: ...
-@overload
-def handle(  # type: ignore[overload-overlap]
-    a: Handling[F1, Never, G1], b: Handling[F2, Never, G2], c: Handling[F3, Never, G3], /
-) -> Handling[F1 | F2 | F3, Never, G1 | G2 | G3]: ...
-@overload
-def handle(
-    a: Handling[F1, E1], b: Handling[F2, E2], c: Handling[F3, E3], /
-) -> Handling[F1 | F2 | F3, E1 | E2 | E3]: ...
-@overload
-def handle(
-    a: Handling[F1, E1, G1], b: Handling[F2, E2, G2], c: Handling[F3, E3, G3], /
-) -> Handling[F1 | F2 | F3, E1 | E2 | E3, G1 | G2 | G3]: ...
-@overload
-def handle(
-    a: Handling[F1], b: Handling[F2], c: Handling[F3], d: Handling[F4], /
-) -> Handling[F1 | F2 | F3 | F4]: ...
-@overload
-def handle(  # type: ignore[overload-overlap]
-    a: Handling[F1, Never, G1],
-    b: Handling[F2, Never, G2],
-    c: Handling[F3, Never, G3],
-    d: Handling[F4, Never, G4],
+    a: Handling[F1],
+    b: Handling[F2],
+    c: Handling[F3] = ...,
+    d: Handling[F4] = ...,
+    e: Handling[F5] = ...,
     /,
-) -> Handling[F1 | F2 | F3 | F4, Never, G1 | G2 | G3 | G4]: ...
-@overload
-def handle(
-    a: Handling[F1, E1], b: Handling[F2, E2], c: Handling[F3, E3], d: Handling[F4, E4], /
-) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4]: ...
-@overload
-def handle(
-    a: Handling[F1, E1, G1],
-    b: Handling[F2, E2, G2],
-    c: Handling[F3, E3, G3],
-    d: Handling[F4, E4, G4],
-    /,
-) -> Handling[F1 | F2 | F3 | F4, E1 | E2 | E3 | E4, G1 | G2 | G3 | G4]: ...
-@overload
-def handle(
-    a: Handling[F1], b: Handling[F2], c: Handling[F3], d: Handling[F4], e: Handling[F5], /
 ) -> Handling[F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def handle(  # type: ignore[overload-overlap]
-    a: Handling[F1, Never, G1],
-    b: Handling[F2, Never, G2],
-    c: Handling[F3, Never, G3],
-    d: Handling[F4, Never, G4],
-    e: Handling[F5, Never, G5],
-    /,
-) -> Handling[F1 | F2 | F3 | F4 | F5, Never, G1 | G2 | G3 | G4 | G5]: ...
-@overload
-def handle(
     a: Handling[F1, E1],
     b: Handling[F2, E2],
-    c: Handling[F3, E3],
-    d: Handling[F4, E4],
-    e: Handling[F5, E5],
+    c: Handling[F3, E3] = ...,
+    d: Handling[F4, E4] = ...,
+    e: Handling[F5, E5] = ...,
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
 def handle(
+    a: Handling[F1, Never, G1],
+    b: Handling[F2, Never, G2],
+    c: Handling[F3, Never, G3] = ...,
+    d: Handling[F4, Never, G4] = ...,
+    e: Handling[F5, Never, G5] = ...,
+    /,
+) -> Handling[F1 | F2 | F3 | F4 | F5, Never, G1 | G2 | G3 | G4 | G5]: ...
+@overload
+def handle(
     a: Handling[F1, E1, G1],
     b: Handling[F2, E2, G2],
-    c: Handling[F3, E3, G3],
-    d: Handling[F4, E4, G4],
-    e: Handling[F5, E5, G5],
+    c: Handling[F3, E3, G3] = ...,
+    d: Handling[F4, E4, G4] = ...,
+    e: Handling[F5, E5, G5] = ...,
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
 @overload

@@ -232,12 +232,12 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
 
     # One parameter a class: mypy would join the classes of `*defects` to a common base.
     @overload
-    def refine(self, defect: type[X], /) -> Program[A_co, E_co | X, F_co]: ...
-    @overload
-    def refine(self, a: type[X], b: type[X2], /) -> Program[A_co, E_co | X | X2, F_co]: ...
-    @overload
     def refine(
-        self, a: type[X], b: type[X2], c: type[X3], /
+        self,
+        a: type[X],
+        b: type[X2] = ...,
+        c: type[X3] = ...,
+        /,  # pyright: ignore[reportInvalidTypeVarUse]
     ) -> Program[A_co, E_co | X | X2 | X3, F_co]: ...
     @overload
     def refine(self, *defects: type[X]) -> Program[A_co, E_co | X, F_co]: ...

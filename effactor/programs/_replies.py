@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
 
 from returns.maybe import Maybe, Some
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar, Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count, waiting_time
@@ -17,7 +17,7 @@ from effactor.programs._typevars import E2, E, E_co, M, T
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import SendOptions, Streaming
     from effactor.actors._message import Query
     from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
@@ -155,21 +155,11 @@ class Replies(Generic[T_co, E_co]):
 
 @overload
 def free_ask_stream(
-    ref: ActorRef[M],
-    message: Query[M, list[T], E],
-    *,
-    timeout: float | None = None,
-    credits: int = CREDITS,
-    options: SendOptions | None = None,
+    ref: ActorRef[M], message: Query[M, list[T], E], **how: Unpack[Streaming]
 ) -> Program[Replies[T, E], AskFailed]: ...
 @overload
 def free_ask_stream(
-    ref: ActorRef[M],
-    message: M,
-    *,
-    timeout: float | None = None,
-    credits: int = CREDITS,
-    options: SendOptions | None = None,
+    ref: ActorRef[M], message: M, **how: Unpack[Streaming]
 ) -> Program[Replies[Any, Any], AskFailed]: ...
 def free_ask_stream(
     ref: ActorRef[Any],

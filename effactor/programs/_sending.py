@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Never, final, overload
 
-from typing_extensions import override
+from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import number, waiting_time
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import Asking, SendOptions
     from effactor.actors._message import Query
     from effactor.actors._ref import ActorRef
     from effactor.agents._task import Assignment, Task, TaskResult
@@ -104,11 +104,7 @@ class Tell(Operation[None]):
 # A message may declare a reply or not: the overloads overlap, and the first wins.
 @overload
 def free_ask(  # type: ignore[overload-overlap]
-    target: ActorRef[M] | Callable[[], Actor[M]],
-    message: Query[M, R, E],
-    *,
-    timeout: float | None = None,
-    options: SendOptions | None = None,
+    target: ActorRef[M] | Callable[[], Actor[M]], message: Query[M, R, E], **how: Unpack[Asking]
 ) -> Program[R, AskFailed | E]: ...
 
 
@@ -116,19 +112,13 @@ def free_ask(  # type: ignore[overload-overlap]
 def free_ask(
     target: ActorRef[Assignment[In, Out]] | Callable[[], Actor[Assignment[In, Out]]],
     message: Task[In],
-    *,
-    timeout: float | None = None,
-    options: SendOptions | None = None,
+    **how: Unpack[Asking],
 ) -> Program[TaskResult[Out], AskFailed]: ...
 
 
 @overload
 def free_ask(
-    target: ActorRef[M] | Callable[[], Actor[M]],
-    message: M,
-    *,
-    timeout: float | None = None,
-    options: SendOptions | None = None,
+    target: ActorRef[M] | Callable[[], Actor[M]], message: M, **how: Unpack[Asking]
 ) -> Program[Any, AskFailed]: ...
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
 
 
-# For each number of programs up to five there are four overloads: see `race`.
+# Four overloads for each length of the tuple: see `race`.
 @overload
 def zip_(p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
 @overload
@@ -117,92 +117,46 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
     return Zip(programs)
 
 
-# For each number of programs up to five there are four overloads: with and without
-# failures, with and without effects. They write `Never` where there are none, because
-# pyright infers Unknown for a union in which all are `Never`. Programs with neither match
-# all four, and the first counts. Each program has type variables of its own, because mypy
-# joins those of `*programs` to a common base; it does so for six programs and more.
-@overload
-def race(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2]: ...
-@overload
-def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], /
-) -> Program[A1 | A2, E1 | E2]: ...
+# There are four overloads for two to five programs: with and without failures, with and without
+# effects. They write `Never` where there are none, because pyright infers Unknown for a union in
+# which all are `Never`. Programs with neither match all four, and the first counts. Each program
+# has type variables of its own, because mypy joins those of `*programs` to a common base; it does
+# so for six programs and more. Both checkers drop those of a program that is left out from a union.
+# pyright: reportInvalidTypeVarUse=false
 @overload
 def race(
-    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
-) -> Program[A1 | A2, Never, F1 | F2]: ...
-@overload
-def race(
-    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
-) -> Program[A1 | A2, E1 | E2, F1 | F2]: ...
-@overload
-def race(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[A1 | A2 | A3]: ...
-@overload
-def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
-) -> Program[A1 | A2 | A3, E1 | E2 | E3]: ...
-@overload
-def race(
-    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
-) -> Program[A1 | A2 | A3, Never, F1 | F2 | F3]: ...
-@overload
-def race(
-    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
-) -> Program[A1 | A2 | A3, E1 | E2 | E3, F1 | F2 | F3]: ...
-@overload
-def race(
-    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
-) -> Program[A1 | A2 | A3 | A4]: ...
-@overload
-def race(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
-) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4]: ...
-@overload
-def race(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3] = ...,
+    s: Program[A4] = ...,
+    t: Program[A5] = ...,
     /,
-) -> Program[A1 | A2 | A3 | A4, Never, F1 | F2 | F3 | F4]: ...
-@overload
-def race(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    /,
-) -> Program[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
-@overload
-def race(
-    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[A1 | A2 | A3 | A4 | A5]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    t: Program[A5, E5],
+    r: Program[A3, E3] = ...,
+    s: Program[A4, E4] = ...,
+    t: Program[A5, E5] = ...,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
 def race(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
-    t: Program[A5, Never, F5],
+    r: Program[A3, Never, F3] = ...,
+    s: Program[A4, Never, F4] = ...,
+    t: Program[A5, Never, F5] = ...,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def race(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    t: Program[A5, E5, F5],
+    r: Program[A3, E3, F3] = ...,
+    s: Program[A4, E4, F4] = ...,
+    t: Program[A5, E5, F5] = ...,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
@@ -223,90 +177,41 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
     return Race(programs)
 
 
-# For each number of programs up to five there are four overloads: see `race`.
-@overload
-def first_success(p: Program[A1], q: Program[A2], /) -> Program[A1 | A2, BranchesFailed[Never]]: ...
-@overload
-def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], /
-) -> Program[A1 | A2, BranchesFailed[E1 | E2]]: ...
+# Four overloads for two to five programs: see `race`.
 @overload
 def first_success(
-    p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
-) -> Program[A1 | A2, BranchesFailed[Never], F1 | F2]: ...
-@overload
-def first_success(
-    p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
-) -> Program[A1 | A2, BranchesFailed[E1 | E2], F1 | F2]: ...
-@overload
-def first_success(
-    p: Program[A1], q: Program[A2], r: Program[A3], /
-) -> Program[A1 | A2 | A3, BranchesFailed[Never]]: ...
-@overload
-def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
-) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3]]: ...
-@overload
-def first_success(
-    p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
-) -> Program[A1 | A2 | A3, BranchesFailed[Never], F1 | F2 | F3]: ...
-@overload
-def first_success(
-    p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
-) -> Program[A1 | A2 | A3, BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
-@overload
-def first_success(
-    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
-) -> Program[A1 | A2 | A3 | A4, BranchesFailed[Never]]: ...
-@overload
-def first_success(  # type: ignore[overload-overlap]
-    p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
-) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4]]: ...
-@overload
-def first_success(
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3] = ...,
+    s: Program[A4] = ...,
+    t: Program[A5] = ...,
     /,
-) -> Program[A1 | A2 | A3 | A4, BranchesFailed[Never], F1 | F2 | F3 | F4]: ...
-@overload
-def first_success(
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    /,
-) -> Program[A1 | A2 | A3 | A4, BranchesFailed[E1 | E2 | E3 | E4], F1 | F2 | F3 | F4]: ...
-@overload
-def first_success(
-    p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    t: Program[A5, E5],
+    r: Program[A3, E3] = ...,
+    s: Program[A4, E4] = ...,
+    t: Program[A5, E5] = ...,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5]]: ...
 @overload
 def first_success(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
-    t: Program[A5, Never, F5],
+    r: Program[A3, Never, F3] = ...,
+    s: Program[A4, Never, F4] = ...,
+    t: Program[A5, Never, F5] = ...,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never], F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def first_success(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    t: Program[A5, E5, F5],
+    r: Program[A3, E3, F3] = ...,
+    s: Program[A4, E4, F4] = ...,
+    t: Program[A5, E5, F5] = ...,
     /,
 ) -> Program[
     A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
@@ -329,81 +234,25 @@ def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFai
     return FirstSuccess(programs)
 
 
-# For each number of programs up to five there are four overloads: see `race`.
-@overload
-def at_least(
-    needed: int, p: Program[A1], q: Program[A2], /
-) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never]]: ...
-@overload
-def at_least(  # type: ignore[overload-overlap]
-    needed: int, p: Program[A1, E1], q: Program[A2, E2], /
-) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2]]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
-) -> Program[Quorum[A1 | A2, Never], BranchesFailed[Never], F1 | F2]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
-) -> Program[Quorum[A1 | A2, E1 | E2], BranchesFailed[E1 | E2], F1 | F2]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], /
-) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never]]: ...
-@overload
-def at_least(  # type: ignore[overload-overlap]
-    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
-) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3]]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
-) -> Program[Quorum[A1 | A2 | A3, Never], BranchesFailed[Never], F1 | F2 | F3]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
-) -> Program[Quorum[A1 | A2 | A3, E1 | E2 | E3], BranchesFailed[E1 | E2 | E3], F1 | F2 | F3]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
-) -> Program[Quorum[A1 | A2 | A3 | A4, Never], BranchesFailed[Never]]: ...
-@overload
-def at_least(  # type: ignore[overload-overlap]
-    needed: int, p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
-) -> Program[Quorum[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4], BranchesFailed[E1 | E2 | E3 | E4]]: ...
+# Four overloads for two to five programs: see `race`.
 @overload
 def at_least(
     needed: int,
-    p: Program[A1, Never, F1],
-    q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
+    p: Program[A1],
+    q: Program[A2],
+    r: Program[A3] = ...,
+    s: Program[A4] = ...,
+    t: Program[A5] = ...,
     /,
-) -> Program[Quorum[A1 | A2 | A3 | A4, Never], BranchesFailed[Never], F1 | F2 | F3 | F4]: ...
-@overload
-def at_least(
-    needed: int,
-    p: Program[A1, E1, F1],
-    q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    /,
-) -> Program[
-    Quorum[A1 | A2 | A3 | A4, E1 | E2 | E3 | E4],
-    BranchesFailed[E1 | E2 | E3 | E4],
-    F1 | F2 | F3 | F4,
-]: ...
-@overload
-def at_least(
-    needed: int, p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
     needed: int,
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3],
-    s: Program[A4, E4],
-    t: Program[A5, E5],
+    r: Program[A3, E3] = ...,
+    s: Program[A4, E4] = ...,
+    t: Program[A5, E5] = ...,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5], BranchesFailed[E1 | E2 | E3 | E4 | E5]
@@ -413,9 +262,9 @@ def at_least(
     needed: int,
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3],
-    s: Program[A4, Never, F4],
-    t: Program[A5, Never, F5],
+    r: Program[A3, Never, F3] = ...,
+    s: Program[A4, Never, F4] = ...,
+    t: Program[A5, Never, F5] = ...,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never], F1 | F2 | F3 | F4 | F5
@@ -425,9 +274,9 @@ def at_least(
     needed: int,
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3],
-    s: Program[A4, E4, F4],
-    t: Program[A5, E5, F5],
+    r: Program[A3, E3, F3] = ...,
+    s: Program[A4, E4, F4] = ...,
+    t: Program[A5, E5, F5] = ...,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5],

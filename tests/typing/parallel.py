@@ -238,3 +238,8 @@ at_least(one, two)  # type: ignore[call-overload]  # pyright: ignore[reportArgum
 first_success(one, 2)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
 one.timeout("1")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 one.deadline()  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
+
+# The type variables of the programs that are left out do not show in a variable's type.
+raced, agreed = race(one, get), at_least(1, one, two)
+assert_type(raced, Program[int, AskFailed])
+assert_type(agreed, Program[Quorum[int | str, Never], BranchesFailed[Never]])
