@@ -89,7 +89,7 @@ _bare = [
 ]
 # Private bases of public classes, and the types of what only interpreters read.
 _private = [
-    *("Container", "FunctionValue", "Handle", "Iterated", "Messages", "ResultLikeProgram"),
+    *("Node", "FunctionValue", "Handle", "Iterated", "Messages", "ResultLikeProgram"),
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "Intake", "OwnDefinition", "Running", "TestedAgent"),

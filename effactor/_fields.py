@@ -9,7 +9,6 @@ from typing import Any
 import effactor.programs._structure as structure
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
-from effactor.programs._program import Program
 from effactor.programs._sending import Timer
 
 _ABSENT = object()
@@ -48,7 +47,7 @@ def _own_names(cls: type[Any]) -> tuple[str, ...] | None:
     """List the fields that are shown although the repr is another one."""
     if issubclass(cls, ActorRef):
         return ("path",)
-    if issubclass(cls, Program | structure.FunctionValue):
+    if issubclass(cls, structure.Node):
         return tuple(n for base in cls.__mro__ for n in base.__dict__.get("__slots__", ()))
     if issubclass(cls, Timer):
         return ("message", "ref", "delay")

@@ -5,13 +5,14 @@ Concurrent ML calls it an ivar.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, final
 
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.coordination._handle import Handle, WaitQueue
+from effactor.coordination._handle import Handle
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._typevars import A, A_co, E_co
@@ -37,7 +38,7 @@ class DeferredRules(Generic[W]):
 
     def __init__(self) -> None:
         self.outcome: Succeeded[Any] | FailedWith[Any] | None = None
-        self.waiting: WaitQueue[W, None] = WaitQueue()
+        self.waiting: OrderedDict[W, None] = OrderedDict()
 
     def complete(self, outcome: Succeeded[Any] | FailedWith[Any]) -> bool:
         """Complete it, unless it was completed before."""
@@ -46,14 +47,14 @@ class DeferredRules(Generic[W]):
         self.outcome = outcome
         return True
 
-    def lines(self) -> tuple[WaitQueue[W, Any], ...]:
+    def lines(self) -> tuple[OrderedDict[W, Any], ...]:
         """List the lines of those who wait."""
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, Any]]:
         """Take out who can be served now."""
         while self.outcome is not None and self.waiting:
-            waiter, _ = self.waiting.pop()
+            waiter, _ = self.waiting.popitem(last=False)
             yield waiter, self.outcome
 
 

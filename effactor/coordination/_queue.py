@@ -7,16 +7,18 @@ the queue is full.
 
 from __future__ import annotations
 
-import heapq
-from collections import deque
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, final
+from bisect import insort
+from collections import OrderedDict, deque
+from heapq import heapify, heappop, heappush
+from operator import not_
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, final
 
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
-from effactor.coordination._handle import Handle, WaitQueue
+from effactor.coordination._handle import Handle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
@@ -28,96 +30,25 @@ if TYPE_CHECKING:
 W = TypeVar("W")
 
 
-@structure.slotted
-class Entry:
-    """One item on its way through a queue.
+class Entry(NamedTuple):
+    """One item on its way through a queue. Serials differ, so a comparison never reaches the item.
 
     Attributes:
-        item: The item.
-        priority: Smaller is taken earlier, where the order is by priority.
+        priority: Smaller is taken earlier; always 0 in a queue without priorities.
         serial: Its number among all that were ever put; it keeps its place by it.
+        item: The item.
     """
 
-    item: Any
     priority: float
     serial: int
-
-
-@final
-class InOrder:
-    """First in, first out."""
-
-    __slots__ = ("_entries",)
-
-    def __init__(self) -> None:
-        self._entries: deque[Entry] = deque()
-
-    def __len__(self) -> int:
-        """Count the entries."""
-        return len(self._entries)
-
-    def push(self, entry: Entry) -> None:
-        """Put a new entry in, behind all others."""
-        self._entries.append(entry)
-
-    def pop(self) -> Entry:
-        """Take the first entry out."""
-        return self._entries.popleft()
-
-    def restore(self, entry: Entry) -> None:
-        """Put an entry back before all that were put after it."""
-        later = (place for place, other in enumerate(self._entries) if other.serial > entry.serial)
-        self._entries.insert(next(later, len(self._entries)), entry)
-
-    def remove(self, entry: Entry) -> bool:
-        """Take a certain entry out, if it is there."""
-        if entry not in self._entries:
-            return False
-        self._entries.remove(entry)
-        return True
-
-
-@final
-class ByPriority:
-    """The smallest priority first; first in, first out among equal ones."""
-
-    __slots__ = ("_heap",)
-
-    def __init__(self) -> None:
-        # Serials differ, so a comparison never reaches the entry.
-        self._heap: list[tuple[float, int, Entry]] = []
-
-    def __len__(self) -> int:
-        """Count the entries."""
-        return len(self._heap)
-
-    def push(self, entry: Entry) -> None:
-        """Put an entry in."""
-        heapq.heappush(self._heap, (entry.priority, entry.serial, entry))
-
-    def pop(self) -> Entry:
-        """Take the entry with the smallest priority out."""
-        return heapq.heappop(self._heap)[2]
-
-    def restore(self, entry: Entry) -> None:
-        """Put an entry back into its place."""
-        self.push(entry)
-
-    def remove(self, entry: Entry) -> bool:
-        """Take a certain entry out, if it is there."""
-        for place, (_, _, other) in enumerate(self._heap):
-            if other is entry:
-                del self._heap[place]
-                heapq.heapify(self._heap)
-                return True
-        return False
+    item: Any
 
 
 class QueueRules(Generic[W]):
     """What is in one queue, and who waits for what.
 
     Attributes:
-        items: The items that wait to be taken.
+        items: The items that wait to be taken: a heap if the order is by priority, else a deque.
         getters: Who waits for an item.
         putters: Who waits for room, each with its item and its priority.
         joiners: Who waits until every job is finished.
@@ -130,10 +61,10 @@ class QueueRules(Generic[W]):
         """Begin empty; a *capacity* of None is no limit."""
         self._capacity: int | None = capacity
         self._serial: int = 0
-        self.items: InOrder | ByPriority = ByPriority() if by_priority else InOrder()
-        self.getters: WaitQueue[W, None] = WaitQueue()
-        self.putters: WaitQueue[W, tuple[Any, float]] = WaitQueue()
-        self.joiners: WaitQueue[W, None] = WaitQueue()
+        self.items: list[Entry] | deque[Entry] = [] if by_priority else deque()
+        self.getters: OrderedDict[W, None] = OrderedDict()
+        self.putters: OrderedDict[W, tuple[Any, float]] = OrderedDict()
+        self.joiners: OrderedDict[W, None] = OrderedDict()
         self.in_hand: int = 0
 
     @property
@@ -149,14 +80,17 @@ class QueueRules(Generic[W]):
     def put(self, item: Any, priority: float) -> Entry:
         """Put an item in; there must be room."""
         self._serial += 1
-        entry = Entry(item, priority, self._serial)
-        self.items.push(entry)
+        entry = Entry(priority, self._serial, item)
+        if isinstance(self.items, list):
+            heappush(self.items, entry)
+        else:
+            self.items.append(entry)
         return entry
 
     def take(self) -> Entry:
         """Take the next item; there must be one."""
         self.in_hand += 1
-        return self.items.pop()
+        return heappop(self.items) if isinstance(self.items, list) else self.items.popleft()
 
     def done(self) -> bool:
         """Count one item in hand as finished."""
@@ -171,13 +105,21 @@ class QueueRules(Generic[W]):
         The queue may hold more than its capacity for a while.
         """
         self.in_hand -= 1
-        self.items.restore(entry)
+        if isinstance(self.items, list):
+            heappush(self.items, entry)
+        else:
+            insort(self.items, entry)
 
     def revoke(self, entry: Entry) -> bool:
         """Remove an item, because its `put` was interrupted while it waited."""
-        return self.items.remove(entry)
+        if entry not in self.items:
+            return False
+        self.items.remove(entry)
+        if isinstance(self.items, list):
+            heapify(self.items)
+        return True
 
-    def lines(self) -> tuple[WaitQueue[W, Any], ...]:
+    def lines(self) -> tuple[OrderedDict[W, Any], ...]:
         """List the lines of those who wait."""
         return self.getters, self.putters, self.joiners
 
@@ -190,13 +132,13 @@ class QueueRules(Generic[W]):
         """
         while True:
             if self.getters and self.items:
-                waiter, _ = self.getters.pop()
+                waiter, _ = self.getters.popitem(last=False)
                 yield waiter, self.take()
             elif self.putters and self.has_room:
-                waiter, (item, priority) = self.putters.pop()
+                waiter, (item, priority) = self.putters.popitem(last=False)
                 yield waiter, self.put(item, priority)
             elif self.joiners and self.is_finished:
-                waiter, _ = self.joiners.pop()
+                waiter, _ = self.joiners.popitem(last=False)
                 yield waiter, None
             else:
                 return
@@ -322,7 +264,7 @@ class Queue(Handle, Generic[A]):
         Returns:
             A program that returns True or False.
         """
-        return Map(QueueSize(self), _is_nothing)
+        return Map(QueueSize(self), not_)
 
     @override
     def empty_contents(self) -> QueueRules[Any]:
@@ -335,10 +277,6 @@ class Queue(Handle, Generic[A]):
         given = {"capacity": self.capacity, "order": order, "name": self.name}
         inside = (f"{key}={value!r}" for key, value in given.items() if value is not None)
         return f"Queue({', '.join(inside)})"
-
-
-def _is_nothing(size: int) -> bool:
-    return size == 0
 
 
 @structure.slotted

@@ -8,6 +8,7 @@ Dijkstra, "Cooperating sequential processes", 1965.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, final
 
 from typing_extensions import TypeVar, override
@@ -15,7 +16,7 @@ from typing_extensions import TypeVar, override
 import effactor.programs._structure as structure
 from effactor._arguments import count
 from effactor._quoting import quoted
-from effactor.coordination._handle import Handle, WaitQueue
+from effactor.coordination._handle import Handle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Program
 from effactor.programs._resources import Bracket
@@ -39,7 +40,7 @@ class SemaphoreRules(Generic[W]):
 
     def __init__(self, permits: int) -> None:
         self.available: int = permits
-        self.waiting: WaitQueue[W, int] = WaitQueue()
+        self.waiting: OrderedDict[W, int] = OrderedDict()
 
     def acquire(self, permits: int) -> bool:
         """Acquire permits, if there are enough and no other program waits.
@@ -56,14 +57,14 @@ class SemaphoreRules(Generic[W]):
         """Take permits back."""
         self.available += permits
 
-    def lines(self) -> tuple[WaitQueue[W, int], ...]:
+    def lines(self) -> tuple[OrderedDict[W, int], ...]:
         """List the lines of those who wait."""
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, int]]:
         """Lend to those who can be served now."""
-        while self.waiting and self.waiting.first_wanted() <= self.available:
-            waiter, permits = self.waiting.pop()
+        while self.waiting and next(iter(self.waiting.values())) <= self.available:
+            waiter, permits = self.waiting.popitem(last=False)
             self.available -= permits
             yield waiter, permits
 

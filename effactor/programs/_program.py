@@ -16,7 +16,7 @@ from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_type, number
-from effactor.programs._returns_interfaces import Applied, Container, ResultLikeProgram, swapped
+from effactor.programs._returns_interfaces import Applied, ResultLikeProgram, swapped
 from effactor.programs._typevars import E2, F2, A, A_co, B, E, E_co, F_co
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class Step(Generic[E_co, F_co]):
         raise NotImplementedError
 
 
-class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
+class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
     """A workflow as a value: it returns an `A`, may fail with an `E`, and needs the effects `F`.
 
     Building a program does nothing. Interpreters run it on live actors, simulate it or trace it. A
@@ -111,7 +111,7 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         Returns:
             A program that returns the result of *following*.
         """
-        return FlatMap(self, Always(following))
+        return FlatMap(self, Always(structure.a_program("then", "following", following)))
 
     def tap(
         self, function: Callable[[A_co], Program[Any, E2, F2]]
@@ -138,7 +138,7 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
         Returns:
             A program that returns the result of the function.
         """
-        return FlatMap(self, Applied(container))
+        return FlatMap(self, Applied(structure.a_program("apply", "container", container)))
 
     @override
     def alt(self, function: Callable[[E_co], E2]) -> Program[A_co, E2, F_co]:
@@ -448,24 +448,6 @@ class Program(Container, ResultLikeProgram[A_co, E_co, F_co]):
             'use "yield from" inside @program, or "await system.run_free(...)"'
         )
 
-    @override
-    def __repr__(self) -> str:
-        return structure.render(self)
-
-    @override
-    def __eq__(self, other: object) -> bool:
-        if not structure.is_program(other):
-            return NotImplemented
-        return structure.equal(self, other)
-
-    @override
-    def __hash__(self) -> int:
-        return structure.structural_hash(self)
-
-    @override
-    def __reduce__(self) -> tuple[Any, ...]:
-        return structure.rebuild, (structure.flatten(self),)
-
     def __copy__(self) -> Program[A_co, E_co, F_co]:
         """Return the program itself, because it is immutable."""
         return self
@@ -596,13 +578,11 @@ class Block(Program[A_co, E_co, F_co]):
 # compare, hash and pickle by what they hold.
 
 
+@structure.slotted
 class Always(structure.FunctionValue):
     """The function that returns *program* for any result."""
 
-    __slots__ = ("program",)
-
-    def __init__(self, program: Program[Any, Any, Any]) -> None:
-        self.program: Program[Any, Any, Any] = structure.a_program("then", "following", program)
+    program: Program[Any, Any, Any]
 
     def __call__(self, _answer: object) -> Program[Any, Any, Any]:
         """Return the program."""

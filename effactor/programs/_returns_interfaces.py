@@ -27,17 +27,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
 
 
-class Container:
-    """The first base of `Program`, which has no type parameters.
-
-    `check_all_laws` asks Hypothesis for a `KindN["ContainerN", ...]`, and Hypothesis
-    takes a generic class for one only if some base of it is written without arguments.
-    It comes first because Python, when it frees a node, walks the chain of first bases.
-    """
-
-    __slots__ = ()
-
-
 # `returns` declares the parameters of its interfaces invariant. Its own containers are
 # covariant by the same exception, and users of `Program` see it covariant.
 #
@@ -58,15 +47,11 @@ class ResultLikeProgram(  # type: ignore[type-var]
     __slots__ = ()
 
 
+@structure.slotted
 class Applied(structure.FunctionValue):
     """The function that runs *container* and calls the function that it returns."""
 
-    __slots__ = ("container",)
-
-    def __init__(self, container: Program[Any, Any, Any]) -> None:
-        self.container: Program[Any, Any, Any] = structure.a_program(
-            "apply", "container", container
-        )
+    container: Program[Any, Any, Any]
 
     def __call__(self, answer: Any) -> Program[Any, Any, Any]:
         """Return the program for this answer."""

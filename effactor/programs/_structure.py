@@ -36,7 +36,7 @@ from typing_extensions import TypeIs, TypeVar, override
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from effactor.programs._program import Program
 
@@ -119,32 +119,47 @@ def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseEx
     return classes
 
 
-class FunctionValue:
-    """Base class of callable objects that are compared, hashed and pickled by their fields."""
+class Node:
+    """Base class of what is compared, hashed, pickled and written by its fields.
+
+    It is the first base of `Program`, because Python walks the chain of first bases when it frees
+    a node. And it has no type parameters: `check_all_laws` asks Hypothesis for a `KindN`, and
+    Hypothesis takes a generic class for one only if some base of it is written without arguments.
+    """
 
     __slots__ = ()
 
     @override
     def __eq__(self, other: object) -> bool:
-        if type(self) is not type(other):
-            return NotImplemented
-        return equal(self, other)
+        return equal(self, other) if type(self) is type(other) else NotImplemented
 
     @override
     def __hash__(self) -> int:
-        return structural_hash(self)
+        hashes: dict[int, int] = {}
+        for node in _children_first(self):
+            inside = (hashes.get(id(leaf), leaf) for leaf in _leaves(node))
+            hashes[id(node)] = hash((type(node).__qualname__, *inside))
+        return hashes[id(self)]
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:
-        return rebuild, (flatten(self),)
+        nodes = list(_children_first(self))
+        children = {id(node): Child(index) for index, node in enumerate(nodes)}
+
+        def state(node: object) -> dict[str, Any]:
+            return {n: _replaced(v, lambda v: children.get(id(v), v)) for n, v in fields(node)}
+
+        return rebuild, ([(node.__class__, state(node)) for node in nodes],)
 
     @override
     def __repr__(self) -> str:
         return render(self)
 
 
-def _is_node(value: object) -> bool:
-    return isinstance(value, FunctionValue) or is_program(value)
+class FunctionValue(Node):
+    """Base class of callable objects that are compared, hashed and pickled by their fields."""
+
+    __slots__ = ()
 
 
 # What may hold programs inside a field: arguments, keyword arguments, and tuples in tuples. A
@@ -173,20 +188,39 @@ def fields(node: object) -> tuple[tuple[str, Any], ...]:
     return tuple((name, getattr(node, name)) for name in _slots(cls))
 
 
-def _parts(node: object) -> Iterator[Any]:
-    """Yield the fields, with tuples and dicts opened one level."""
+def _leaves(node: object) -> list[Any]:
+    """List what is in a node's fields, with tuples and keywords opened.
+
+    Each of those leaves a plain tuple that gives its shape. No other leaf is a plain tuple.
+    """
+    found: list[Any] = []
     for _, value in fields(node):
-        if _is_tuple(value):
-            # Tells `()` from 0: no leaf is a plain tuple.
-            yield tuple, len(value)
-            yield from value
-        elif _is_keywords(value):
-            yield dict, len(value)
-            for key in sorted(value):
-                yield key
-                yield value[key]
-        else:
-            yield value
+        work: list[Any] = [value]
+        if _is_keywords(value):
+            found.append((dict, *sorted(value)))
+            work = [value[key] for key in sorted(value)]
+        while work:
+            part = work.pop()
+            if _is_tuple(part):
+                work += part
+                part = tuple, len(part)
+            found.append(part)
+    return found
+
+
+def _children_first(root: object) -> Iterator[Any]:
+    """Yield the nodes of a tree, each once and after those that it holds."""
+    done: set[int] = set()
+    work = [root]
+    while work:
+        missing = [
+            leaf for leaf in _leaves(work[-1]) if isinstance(leaf, Node) and id(leaf) not in done
+        ]
+        if missing:
+            work += missing
+        elif id(node := work.pop()) not in done:
+            done.add(id(node))
+            yield node
 
 
 def equal(left: object, right: object) -> bool:
@@ -201,85 +235,17 @@ def equal(left: object, right: object) -> bool:
     compared: set[tuple[int, int]] = set()
     while work:
         a, b = work.pop()
-        if a is b:
+        if a is b or (id(a), id(b)) in compared:
             continue
-        if _is_node(a) and _is_node(b):
-            if type(a) is not type(b):
+        if isinstance(a, Node) and type(a) is type(b):
+            compared.add((id(a), id(b)))
+            leaves, others = _leaves(a), _leaves(b)
+            if len(leaves) != len(others):
                 return False
-            pair = id(a), id(b)
-            if pair in compared:
-                continue
-            compared.add(pair)
-            parts_a, parts_b = list(_parts(a)), list(_parts(b))
-            if len(parts_a) != len(parts_b):
-                return False
-            work.extend(zip(parts_a, parts_b, strict=True))
-        elif _is_tuple(a) and _is_tuple(b):
-            if len(a) != len(b):
-                return False
-            work.extend(zip(a, b, strict=True))
-        elif _is_node(a) or _is_node(b) or a != b:
+            work += zip(leaves, others, strict=True)
+        elif isinstance(a, Node) or isinstance(b, Node) or a != b:
             return False
     return True
-
-
-def structural_hash(node: object) -> int:
-    """Hash a node by structure."""
-    # Children before parents, each once, in however many places it stands.
-    hashes: dict[int, int] = {}
-    work: list[object] = [node]
-    while work:
-        item = work[-1]
-        leaves = _leaves(item)
-        missing = [leaf for leaf in leaves if _is_node(leaf) and id(leaf) not in hashes]
-        if missing:
-            work.extend(missing)
-            continue
-        _ = work.pop()
-        inside = (hashes[id(leaf)] if _is_node(leaf) else leaf for leaf in leaves)
-        hashes[id(item)] = hash((type(item).__qualname__, *inside))
-    return hashes[id(node)]
-
-
-def _leaves(node: object) -> list[Any]:
-    """List what is in a node's fields, with tuples in tuples opened, each after its length."""
-    found: list[Any] = []
-    work = list(_parts(node))[::-1]
-    while work:
-        part = work.pop()
-        if _is_tuple(part):
-            found.append(len(part))
-            work.extend(reversed(part))
-        else:
-            found.append(part)
-    return found
-
-
-def flatten(root: object) -> list[tuple[Any, ...]]:
-    """List a tree's nodes, children before parents, for pickling.
-
-    Returns:
-        One entry a node: its class and its fields, in which a child is replaced
-        by a `Child` with its index in the list.
-    """
-    index: dict[int, int] = {}
-    entries: list[tuple[Any, ...]] = []
-    work: list[tuple[Any, bool]] = [(root, False)]
-    while work:
-        node, ready = work.pop()
-        if _is_tuple(node):
-            work.extend((part, False) for part in node if _is_node(part) or _is_tuple(part))
-            continue
-        if id(node) in index:
-            continue
-        if not ready:
-            work.append((node, True))
-            work.extend((part, False) for part in _parts(node) if _is_node(part) or _is_tuple(part))
-            continue
-        state = {name: _with_children(value, index) for name, value in fields(node)}
-        index[id(node)] = len(entries)
-        entries.append((node.__class__, state))
-    return entries
 
 
 @slotted
@@ -289,38 +255,24 @@ class Child:
     index: int
 
 
-def _with_children(value: Any, index: dict[int, int]) -> Any:
-    if _is_keywords(value):
-        return {key: _with_child(inside, index) for key, inside in value.items()}
-    return _with_child(value, index)
-
-
-def _with_child(value: Any, index: dict[int, int]) -> Any:
-    if _is_node(value):
-        return Child(index[id(value)])
+def _replaced(value: Any, replace: Callable[[Any], Any], *, is_field: bool = True) -> Any:
+    """Copy a field, with each of its leaves replaced."""
+    if is_field and _is_keywords(value):
+        return {key: _replaced(part, replace, is_field=False) for key, part in value.items()}
     if _is_tuple(value):
-        return tuple(_with_child(inside, index) for inside in value)
-    return value
+        return tuple(_replaced(part, replace, is_field=False) for part in value)
+    return replace(value)
 
 
-def rebuild(entries: list[tuple[Any, ...]]) -> object:
-    """Build the tree that `flatten` listed."""
+def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
+    """Build a tree from the class and the fields of each node, which `Node.__reduce__` lists."""
     nodes: list[Any] = []
-
-    def restored(value: Any) -> Any:
-        if type(value) is Child:
-            return nodes[value.index]
-        if _is_tuple(value):
-            return tuple(restored(inside) for inside in value)
-        return value
-
     for cls, state in entries:
         node = cls.__new__(cls)
         for name, value in state.items():
-            if _is_keywords(value):
-                setattr(node, name, {key: restored(inside) for key, inside in value.items()})
-            else:
-                setattr(node, name, restored(value))
+            setattr(
+                node, name, _replaced(value, lambda v: nodes[v.index] if type(v) is Child else v)
+            )
         nodes.append(node)
     return nodes[-1]
 
@@ -334,9 +286,7 @@ def in_words(cls: type[Any]) -> str:
 def function_name(function: Any) -> str:
     """Return the name of a function, for texts."""
     name = getattr(function, "__qualname__", None)
-    if name is None:
-        return quoted(function)
-    return str(name).replace("<locals>.", "")
+    return quoted(function) if name is None else str(name).replace("<locals>.", "")
 
 
 # What a message or an actor has that says nothing special of it.
@@ -351,16 +301,16 @@ def unsaid(value: object) -> None:
 def render(root: object) -> str:
     """Write a node as an expression, cut where it gets deep or long."""
     # The depth is bounded, so recursion is safe here.
-    budget = [_REPR_NODES]
+    budget = iter(range(1, _REPR_NODES))
 
     def one(value: Any, depth: int) -> str:
         if _is_tuple(value):
             inside = ", ".join(one(part, depth) for part in value)
             return f"({inside}{',' if len(value) == 1 else ''})"
-        if not _is_node(value):
-            return _leaf(value)
-        budget[0] -= 1
-        if depth >= _REPR_DEPTH or budget[0] <= 0:
+        if not isinstance(value, Node):
+            is_function = callable(value) and not isinstance(value, type)
+            return function_name(value) if is_function else quoted(value)
+        if not next(budget, 0) or depth >= _REPR_DEPTH:
             return "..."
         parts: list[str] = []
         for name, content in fields(value):
@@ -372,9 +322,3 @@ def render(root: object) -> str:
         return f"{type(value).__name__}({', '.join(parts)})"
 
     return one(root, 0)
-
-
-def _leaf(value: Any) -> str:
-    if callable(value) and not isinstance(value, type):
-        return function_name(value)
-    return quoted(value)

@@ -84,7 +84,7 @@ class Queues(RuleBasedStateMachine):
         full = self.capacity is not None and len(self.items) >= self.capacity
         assert self.tested.has_room is not full
         if full:
-            self.tested.putters.append(waiter, (item, priority))
+            self.tested.putters[waiter] = (item, priority)
             self.putters.append((waiter, item, priority))
         else:
             self.tested.put(item, priority)
@@ -97,7 +97,7 @@ class Queues(RuleBasedStateMachine):
         if self.items:
             assert self.tested.take().item == self.model_take()
         else:
-            self.tested.getters.append(waiter, None)
+            self.tested.getters[waiter] = None
             self.getters.append(waiter)
         self.settled()
 
@@ -113,7 +113,7 @@ class Queues(RuleBasedStateMachine):
         waiter = self.new_waiter()
         assert self.tested.is_finished is not bool(self.items or self.in_hand)
         if not self.tested.is_finished:
-            self.tested.joiners.append(waiter, None)
+            self.tested.joiners[waiter] = None
             self.joiners.append(waiter)
         self.settled()
 
@@ -123,7 +123,7 @@ class Queues(RuleBasedStateMachine):
         waiter = data.draw(
             st.sampled_from([*self.getters, *(w for w, _, _ in self.putters), *self.joiners])
         )
-        assert sum(line.leave(waiter) for line in self.tested.lines()) == 1
+        assert sum(line.pop(waiter, ...) is not ... for line in self.tested.lines()) == 1
         self.getters = [w for w in self.getters if w != waiter]
         self.putters = [p for p in self.putters if p[0] != waiter]
         self.joiners = [w for w in self.joiners if w != waiter]

@@ -39,7 +39,7 @@ class Semaphores(RuleBasedStateMachine):
         if lent:
             self.held[self.asked] = permits
         else:
-            self.tested.waiting.append(self.asked, permits)
+            self.tested.waiting[self.asked] = permits
             self.line.append((self.asked, permits))
 
     @precondition(lambda self: self.held)
@@ -54,7 +54,7 @@ class Semaphores(RuleBasedStateMachine):
     def withdraw(self, data: st.DataObject) -> None:
         entry = data.draw(st.sampled_from(self.line))
         self.line.remove(entry)
-        assert self.tested.waiting.leave(entry[0])
+        del self.tested.waiting[entry[0]]
         self.settled()
 
     @invariant()

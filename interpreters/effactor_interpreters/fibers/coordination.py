@@ -25,10 +25,11 @@ from effactor.programs._exits import FailedWith
 from effactor_interpreters.fibers.signals import OperationFailed
 
 if TYPE_CHECKING:
+    from collections import OrderedDict
     from collections.abc import Callable
 
     from effactor.coordination._deferred import DeferredRules
-    from effactor.coordination._handle import Handle, WaitQueue
+    from effactor.coordination._handle import Handle
     from effactor.coordination._queue import Entry, QueueRules
     from effactor.coordination._semaphore import SemaphoreRules
     from effactor.programs._durability import Signal
@@ -48,18 +49,11 @@ class Contents:
     references any more.
     """
 
-    __slots__ = ("_known", "_signals")
+    __slots__ = ("_rules", "_signals")
 
     def __init__(self) -> None:
-        self._known: WeakKeyDictionary[Handle, Any] | None = None
+        self._rules: WeakKeyDictionary[Handle, Any] = WeakKeyDictionary()
         self._signals: dict[str, Signals] = {}
-
-    @property
-    def _rules(self) -> WeakKeyDictionary[Handle, Any]:
-        # Made when it is needed: many a simulated system lives for a few steps only.
-        if self._known is None:
-            self._known = WeakKeyDictionary()
-        return self._known
 
     def __len__(self) -> int:
         """Count the handles that are known."""
@@ -89,7 +83,7 @@ class Contents:
         for rules in list(self._rules.values()):
             for line in rules.lines():
                 for waiter in [waiter for waiter in line if waiter.fiber.owner is owner]:
-                    line.leave(waiter)
+                    del line[waiter]
             settle(rules)
 
 
@@ -108,17 +102,17 @@ class Waiting:
     rules: Any  # the contents and rules of what it waits at
     describe: Callable[[], str]  # says what is waited for
     serve: Callable[[Any], None]  # lets the fiber go on with what it was given
-    _line: WaitQueue[Any, Any] = field(init=False)
+    _line: OrderedDict[Any, Any] = field(init=False)
 
-    def begin(self, line: WaitQueue[Any, Any], wanted: Any = None) -> Any:
+    def begin(self, line: OrderedDict[Any, Any], wanted: Any = None) -> Any:
         """Join a line with what it asks for, and suspend the fiber."""
         self._line = line
-        line.append(self, wanted)
+        line[self] = wanted
         return self.fiber.wait(self)
 
     def withdraw(self) -> bool:
         """Leave the line; those behind may be served now."""
-        self._line.leave(self)
+        self._line.pop(self, None)
         settle(self.rules)
         return True
 
@@ -161,15 +155,13 @@ def deferred_complete(operation: DeferredComplete, fiber: Fiber) -> bool:
 def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
     """Put an item in, once there is room."""
     rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
-    item, priority = operation.item, operation.priority
+    queue, item, priority = operation.queue, operation.item, operation.priority
     if not rules.has_room:
-        waiting = Waiting(
-            fiber,
-            operation,
-            rules,
-            describe=lambda: f"room in {operation.queue.describe()}",
-            serve=lambda entry: fiber.resume(None, partial(_undo, rules, rules.revoke, entry)),
-        )
+
+        def serve(entry: Entry) -> None:
+            fiber.resume(None, partial(_undo, rules, rules.revoke, entry))
+
+        waiting = Waiting(fiber, operation, rules, lambda: f"room in {queue.describe()}", serve)
         return waiting.begin(rules.putters, (item, priority))
     rules.put(item, priority)
     settle(rules)
@@ -231,14 +223,14 @@ def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
     rules: SemaphoreRules[Waiting] = fiber.owner.coordination.of(operation.semaphore)
     if rules.acquire(operation.permits):
         return None
-    waiting = Waiting(
-        fiber,
-        operation,
-        rules,
-        describe=lambda: f"{counted(operation.permits)} of {operation.semaphore.describe()}",
-        serve=lambda permits: fiber.resume(None, partial(_undo, rules, rules.release, permits)),
-    )
-    return waiting.begin(rules.waiting, operation.permits)
+
+    def serve(permits: int) -> None:
+        fiber.resume(None, partial(_undo, rules, rules.release, permits))
+
+    def describe() -> str:
+        return f"{counted(operation.permits)} of {operation.semaphore.describe()}"
+
+    return Waiting(fiber, operation, rules, describe, serve).begin(rules.waiting, operation.permits)
 
 
 def semaphore_release(operation: SemaphoreRelease, fiber: Fiber) -> None:
