@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import sys
 from collections.abc import Callable, Iterable
+from inspect import iscoroutinefunction
 from typing import Any
 
 from effactor._quoting import quoted
@@ -76,6 +77,13 @@ def check_callable(
 ) -> None:
     """Raise `TypeError` unless *value* is callable, or is None and *optional*."""
     check_type(where, argument, value, Callable | None if optional else Callable, expected)
+
+
+def check_plain(where: str, argument: str, value: object, hint: str = "") -> None:
+    """Raise `TypeError` for a coroutine function, whose result nobody would await."""
+    if iscoroutinefunction(value):
+        got = f"got the coroutine function {getattr(value, '__qualname__', None) or quoted(value)}"
+        raise TypeError(f"{where}: {argument} must be a plain function, {got}{hint}")
 
 
 def check_choice(where: str, argument: str, value: object, choices: tuple[str, ...]) -> None:

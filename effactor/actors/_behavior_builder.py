@@ -14,15 +14,18 @@ from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import substitute
-from effactor.actors._annotations import check_reply, evaluate, signature, with_priorities
 from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._handler import (
     annotated_types,
+    check_reply,
     completed,
+    evaluate,
     marked,
     message_parameter,
     refuse_generator,
+    signature,
     text,
+    with_priorities,
 )
 from effactor.actors._message import Terminated
 

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, Self, TypedDict, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_type, seconds
+from effactor._arguments import check_callable, check_plain, check_type, seconds
 from effactor._quoting import quoted
 from effactor.actors._message import check_priority
 
@@ -113,11 +112,7 @@ class CancellationToken:
             A function that removes the callback.
         """
         check_callable("on_cancel", "callback", callback, "a function")
-        if iscoroutinefunction(callback):
-            raise TypeError(
-                "on_cancel: callback must be a plain function, got the coroutine function "
-                f"{quoted(callback)}; write a `def`, which may start a task"
-            )
+        check_plain("on_cancel", "callback", callback, "; write a `def`, which may start a task")
         key = object()
         if self.cancelled:
             callback()

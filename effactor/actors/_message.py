@@ -30,7 +30,6 @@ R = TypeVar("R")
 E = TypeVar("E", default=Never)
 M_co = TypeVar("M_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
-R_inv = TypeVar("R_inv")
 E_co = TypeVar("E_co", covariant=True)
 
 PLAIN: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
@@ -81,12 +80,12 @@ class Query(Protocol[M_co, R_co, E_co]):
     def __message__(self) -> tuple[M_co, R_co, E_co]: ...
 
 
-class Request(Protocol[M_co, R_inv, E_co]):
+class Request(Protocol[M_co, R, E_co]):
     """The handler's view of a message: the reply's type is exact."""
 
-    def __message__(self) -> tuple[M_co, R_inv, E_co]: ...
+    def __message__(self) -> tuple[M_co, R, E_co]: ...
 
-    def __reply__(self, reply: R_inv) -> None: ...
+    def __reply__(self, reply: R) -> None: ...
 
 
 class Declaration(typing.NamedTuple):

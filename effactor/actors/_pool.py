@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._arguments import count
 from effactor.actors._actor import Actor
 from effactor.actors._stopping import StopMode, StopPolicy
 from effactor.actors._supervision import OneForOneStrategy, a_strategy
+from effactor.programs._operation import check_spawn
+from effactor.programs._typevars import M
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._supervision import SupervisorStrategy
-
-M = TypeVar("M")
 
 
 class PoolFront(Actor[Any]):
@@ -96,8 +96,6 @@ def pool(
     Raises:
         ValueError: If *size* is below 1.
     """
-    from effactor.programs._operation import check_spawn
-
     check_spawn("pool", worker, None, "worker")
     count("pool", "size", size)
     if strategy is not None:

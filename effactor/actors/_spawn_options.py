@@ -25,9 +25,7 @@ def overlap(where: str, reentrant: Any, concurrency: Any) -> float | None:
     """
     check_type(where, "reentrant", reentrant, bool | None, "True or False")
     if concurrency is None:
-        if reentrant is None:
-            return None
-        return math.inf if reentrant else 1
+        return {None: None, True: math.inf, False: 1}[reentrant]
     most = count(where, "concurrency", concurrency)
     if reentrant or (reentrant is False and most != 1):
         means = "sets no limit" if reentrant else "allows one handler at a time"

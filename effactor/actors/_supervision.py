@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final, cast
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count, number
+from effactor._arguments import check_plain, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import is_one_of
 from effactor.schedules._schedule import Schedule
@@ -104,16 +104,9 @@ class SupervisorStrategy:
         if isinstance(decider, Mapping):
             # A copy: the caller's dict may change, a value must not.
             object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
-        elif not callable(decider):
-            raise TypeError(
-                f"{name}: decider must be a function of the exception, or a mapping such as "
-                f"{{OSError: Directive.STOP}}, got {quoted(decider)}"
-            )
-        elif inspect.iscoroutinefunction(decider):
-            raise TypeError(
-                f"{name}: decider must be a plain function that returns a Directive, got the "
-                f"coroutine function {quoted(decider)}"
-            )
+        expected = "a function of the exception, or a mapping such as {OSError: Directive.STOP}"
+        check_type(name, "decider", decider, Mapping | Callable, expected)
+        check_plain(name, "decider", decider, "; it must return a Directive")
         expected = "a Schedule such as exponential(0.1)"
         check_type(name, "backoff", self.backoff, Schedule | None, expected)
 

@@ -19,9 +19,8 @@ Give middleware to `spawn`::
 To write your own, use `Middleware`, `MiddlewareContext` and `Next` of `effactor.actors`.
 """
 
+from effactor.middleware._admission import RateLimitMiddleware, RetryMiddleware, SkipRepeats
 from effactor.middleware._observing import LoggingMiddleware, Timing, TimingMiddleware
-from effactor.middleware._rate_limit import RateLimitMiddleware
-from effactor.middleware._retry import RetryMiddleware, SkipRepeats
 
 __all__ = [
     "LoggingMiddleware",

@@ -8,11 +8,10 @@ retries are in `effactor.schedules`, and queues and semaphores in `effactor.coor
 from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, pure
 
 # isort: split
-from effactor.programs._catch import catch
-from effactor.programs._conversions import from_io_result, from_maybe, from_result
+from effactor.programs._conversions import catch, from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
 from effactor.programs._durability import Again, Signal, free_signal, step_key
-from effactor.programs._effects import Effect, Handling, on, perform
+from effactor.programs._effects import Effect, Handling, handle, on, perform
 from effactor.programs._environment import (
     Call,
     Log,
@@ -29,8 +28,6 @@ from effactor.programs._environment import (
     free_uuid,
 )
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._fork import Fiber
-from effactor.programs._handle import handle
 from effactor.programs._lifecycle import (
     Join,
     Lookup,
@@ -48,7 +45,7 @@ from effactor.programs._lifecycle import (
     free_watch,
 )
 from effactor.programs._operation import Operation
-from effactor.programs._parallel import Quorum, gather, never, traverse
+from effactor.programs._parallel import Fiber, Quorum, gather, never, traverse
 from effactor.programs._replies import AskStream, Replies, free_ask_stream
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries import every

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Self
 
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_choice
+from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
 from effactor.programs._program import Program
 from effactor.programs._typevars import E_co
@@ -104,16 +105,13 @@ def check_spawn(
             f"{type(actor).__name__}(...)"
         )
     if not callable(actor):
-        raise TypeError(
-            f"{where}: {argument} must be an actor class or factory, got {quoted(actor)}"
-        )
+        check_type(where, argument, actor, Callable, "an actor class or factory")
     if name is None or is_name(name):
         return
     hint = ""
     if isinstance(actor, type) and named == "name":
         hint = f"; for an argument of the actor write lambda: {actor.__name__}({quoted(name)})"
-    if not isinstance(name, str):
-        raise TypeError(f"{where}: {named} must be a string, got {quoted(name)}{hint}")
+    check_type(where, named, name, str, "a string", hint)
     raise ValueError(
         f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
     )

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from effactor.errors import Timeout
     from effactor.programs._exits import Exit
-    from effactor.programs._fork import Fiber
+    from effactor.programs._parallel import Fiber
     from effactor.schedules._schedule import Schedule
 
 X = TypeVar("X", bound=BaseException)
@@ -640,6 +640,6 @@ def fail(error: E) -> Program[Never, E]:
 # At the end, because these modules need `Program`; see the package's `__init__`.
 import effactor.programs._retries as retries  # noqa: E402
 from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
-from effactor.programs._fork import Fork  # noqa: E402
+from effactor.programs._parallel import Fork  # noqa: E402
 from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
 from effactor.programs._retries import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import inspect
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, overload
+from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, cast, overload
 
 from typing_extensions import TypeIs, TypeVar, override
 
 import effactor.programs._structure as structure
+from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.programs._effects import Effect, Handling, Perform, Shared
 
@@ -120,9 +121,8 @@ def is_need(value: object) -> TypeIs[Needs[Any]]:
 
 def _service_class(where: str, service: Any) -> type[Any]:
     """Return *service* if it is a class."""
-    if not inspect.isclass(service):
-        raise TypeError(f"{where}: service must be a class, got {quoted(service)}")
-    return service
+    check_type(where, "service", service, type, "a class")
+    return cast("type[Any]", service)
 
 
 # mypy does not take abstract classes and protocols for a `type[S]`, and pyright does

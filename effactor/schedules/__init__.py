@@ -13,7 +13,10 @@ A schedule returns the next delay, or ends::
 `effactor.programs.every` runs a program periodically.
 """
 
-from effactor.schedules._kinds import exponential, fixed, recurs, spaced
+# First: the kinds are schedules, and `_schedule` imports them at its end.
 from effactor.schedules._schedule import Schedule
+
+# isort: split
+from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 
 __all__ = ["Schedule", "exponential", "fixed", "recurs", "spaced"]

@@ -241,6 +241,10 @@ class Combined(Schedule[Any]):
     def needs_input(self) -> bool:
         return any(part.needs_input for part in self.parts)
 
+    @override
+    def begin(self) -> Any:
+        return self.parts[0].begin()
+
 
 @dataclass(frozen=True, slots=True)
 class Both(Combined):
@@ -288,14 +292,10 @@ class Either(Combined):
     def decide(
         self, state: tuple[tuple[int, Any], ...], given: Any, elapsed: float, chance: float
     ) -> Decision | None:
-        delays: list[float] = []
-        following: list[tuple[int, Any]] = []
-        for index, of_part in state:
-            decision = self.parts[index].decide(of_part, given, elapsed, chance)
-            if decision is not None:
-                delays.append(decision.delay)
-                following.append((index, decision.state))
-        return Decision(min(delays), tuple(following)) if delays else None
+        asked = {i: self.parts[i].decide(of_part, given, elapsed, chance) for i, of_part in state}
+        going_on = {index: decision for index, decision in asked.items() if decision is not None}
+        following = tuple((index, decision.state) for index, decision in going_on.items())
+        return Decision(min(d.delay for d in going_on.values()), following) if going_on else None
 
     @override
     def __repr__(self) -> str:
@@ -366,10 +366,6 @@ class While(Combined):
         return True
 
     @override
-    def begin(self) -> Any:
-        return self.parts[0].begin()
-
-    @override
     def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
         if not self.predicate(given):
             return None
@@ -391,10 +387,6 @@ class UpTo(Combined):
     @override
     def needs_time(self) -> bool:
         return True
-
-    @override
-    def begin(self) -> Any:
-        return self.parts[0].begin()
 
     @override
     def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:

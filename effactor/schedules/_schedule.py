@@ -7,18 +7,17 @@ be listed without waiting.
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Iterable
 from itertools import repeat
 from typing import Any, Final, Generic, NamedTuple, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_callable, count, number
+from effactor._arguments import check_callable, check_plain, count, number
 from effactor._quoting import quoted
+from effactor.programs._typevars import In
 
 In_contra = TypeVar("In_contra", contravariant=True)
-In = TypeVar("In")
 
 MOST: Final = 1000
 """Delays that are listed without a limit."""
@@ -96,8 +95,6 @@ class Schedule(Generic[In_contra]):
 
     # ------------------------------------------------------------ composition
 
-    # The classes of the results need this module, and load when the first is made.
-    #
     # What the result can look at is what both can. Type checkers settle the parameter of
     # `self` before they see the argument, hence an overload for when it is `object`, and
     # for the operators a reflected one for when the right side's is the narrower.
@@ -108,8 +105,6 @@ class Schedule(Generic[In_contra]):
     def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while both schedules continue, after the longer delay."""
-        from effactor.schedules._kinds import Both, combined
-
         return combined(Both, self, other, "&")
 
     def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
@@ -122,8 +117,6 @@ class Schedule(Generic[In_contra]):
     def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while one of the schedules continues, after the shorter delay."""
-        from effactor.schedules._kinds import Either, combined
-
         return combined(Either, self, other, "|")
 
     def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
@@ -143,8 +136,6 @@ class Schedule(Generic[In_contra]):
         Returns:
             The combined schedule.
         """
-        from effactor.schedules._kinds import InTurn, combined
-
         return combined(InTurn, self, following, "then", "following")
 
     @overload
@@ -165,13 +156,7 @@ class Schedule(Generic[In_contra]):
             TypeError: If *predicate* cannot be called, or is a coroutine function.
         """
         check_callable("while_", "predicate", predicate, "a function that returns a bool")
-        if inspect.iscoroutinefunction(predicate):
-            name = getattr(predicate, "__qualname__", None) or quoted(predicate)
-            raise TypeError(
-                f"while_: predicate must be a plain function, got the coroutine function {name}"
-            )
-        from effactor.schedules._kinds import While
-
+        check_plain("while_", "predicate", predicate)
         return While((self,), predicate)
 
     def up_to(self, seconds: float) -> Schedule[In_contra]:
@@ -186,8 +171,6 @@ class Schedule(Generic[In_contra]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        from effactor.schedules._kinds import UpTo
-
         return UpTo((self,), number("up_to", "seconds", seconds))
 
     # ------------------------------------------------------------ to look at
@@ -273,3 +256,7 @@ def _each(argument: str, value: Any) -> Iterable[Any]:
     if isinstance(value, Iterable) and not isinstance(value, str | bytes):
         return value  # pyright: ignore[reportUnknownVariableType]
     return repeat(number("delays", argument, value))
+
+
+# At the end, because these classes need `Schedule`; see the package's `__init__`.
+from effactor.schedules._kinds import Both, Either, InTurn, UpTo, While, combined  # noqa: E402

@@ -16,14 +16,15 @@ from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import a_program, slotted
+from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._steps import After, Applying, one_by_one
-from effactor.streams._stream import A_co, E_co, F_co, Running, Stream, unacknowledged
+from effactor.streams._stream import Running, Stream, unacknowledged
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
 
     from effactor.programs._exits import Exit
-    from effactor.programs._fork import Fiber
+    from effactor.programs._parallel import Fiber
 
 
 class Forks:

@@ -12,7 +12,19 @@ from datetime import timedelta
 from heapq import heappop, heappush
 from itertools import count
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    Literal,
+    Required,
+    TypedDict,
+    Unpack,
+    final,
+    get_args,
+    overload,
+)
 
 from typing_extensions import TypeVar, override
 
@@ -22,8 +34,9 @@ from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now, free_sleep
 from effactor.programs._operation import InternalOperation
 from effactor.programs._structure import slotted
+from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._concurrent import Forks, Merge
-from effactor.streams._stream import A_co, E_co, F_co, Running, Stream
+from effactor.streams._stream import Running, Stream
 from effactor.streams._windows import LONGEST, moment, part_of
 
 if TYPE_CHECKING:
@@ -229,6 +242,14 @@ class Join(Stream[A_co, E_co, F_co]):
         return f"{self.how} join within {self.within.total_seconds():g} s"
 
 
+class Times(TypedDict, total=False):
+    """Keywords of `join`, for its overloads."""
+
+    within: Required[float]
+    time: Field | None
+    late: float
+
+
 @slotted
 class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
     """Two streams, `a & b`, to merge or join."""
@@ -246,33 +267,15 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
 
     @overload
     def join(
-        self,
-        on: Field,
-        *,
-        within: float,
-        how: Literal["inner"] = "inner",
-        time: Field | None = None,
-        late: float = 0,
+        self, on: Field, *, how: Literal["inner"] = "inner", **times: Unpack[Times]
     ) -> Stream[tuple[A_co, B_co], E_co, F_co]: ...
     @overload
     def join(
-        self,
-        on: Field,
-        *,
-        within: float,
-        how: Literal["left"],
-        time: Field | None = None,
-        late: float = 0,
+        self, on: Field, *, how: Literal["left"], **times: Unpack[Times]
     ) -> Stream[tuple[A_co, B_co | None], E_co, F_co]: ...
     @overload
     def join(
-        self,
-        on: Field,
-        *,
-        within: float,
-        how: Literal["outer"],
-        time: Field | None = None,
-        late: float = 0,
+        self, on: Field, *, how: Literal["outer"], **times: Unpack[Times]
     ) -> Stream[tuple[A_co | None, B_co | None], E_co, F_co]: ...
     def join(
         self,

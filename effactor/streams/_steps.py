@@ -11,7 +11,8 @@ from effactor.programs._do import Do, program
 from effactor.programs._names import name_of_function
 from effactor.programs._program import Program, Pure
 from effactor.programs._structure import slotted
-from effactor.streams._stream import A_co, E_co, F_co, Running, Stream, a_stream, unacknowledged
+from effactor.programs._typevars import A_co, E_co, F_co
+from effactor.streams._stream import Running, Stream, a_stream, unacknowledged
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -10,25 +10,20 @@ from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 from __future__ import annotations
 
 from contextvars import ContextVar
-from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Never
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
-from effactor._arguments import check_type, count, number
-from effactor._quoting import quoted
+from effactor._arguments import check_plain, check_type, count, number
 from effactor.programs._structure import FunctionValue, a_function
-from effactor.programs._typevars import E2, F2, A, B
+from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
     from effactor.programs._program import Program
-    from effactor.streams._ends import Sink
+    from effactor.streams._sources import Sink
 
-A_co = TypeVar("A_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True, default=Never)
-F_co = TypeVar("F_co", covariant=True, default=Never)
 
 AT_ONCE: Final = 1000
 """The maximum number of items that a source returns before other programs run."""
@@ -248,11 +243,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 def a_plain_function(where: str, argument: str, value: Any, result: str) -> None:
     """Check that *value* is a plain function, not a coroutine function."""
     a_function(where, argument, value, result)
-    if iscoroutinefunction(value):
-        raise TypeError(
-            f"{where}: {argument} must be a plain function, got the coroutine function "
-            f"{quoted(value)}; write traverse(lambda item: free_call(function, item))"
-        )
+    check_plain(where, argument, value, "; write traverse(lambda item: free_call(function, item))")
 
 
 def a_stream(where: str, argument: str, given: object) -> None:
@@ -262,6 +253,6 @@ def a_stream(where: str, argument: str, given: object) -> None:
 
 # At the end, because these modules need `Stream`.
 from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
-from effactor.streams._ends import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
 from effactor.streams._joins import Both  # noqa: E402
+from effactor.streams._sources import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
 from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402

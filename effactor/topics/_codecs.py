@@ -23,12 +23,12 @@ from effactor._fields import fields, hidden_names_of
 from effactor._quoting import class_of, error_text, one_line, quoted
 from effactor._type_hints import module_of, named, unaliased
 from effactor.errors import Undecodable, Unencodable
+from effactor.programs._typevars import T
 from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
-T = TypeVar("T")
 Plain = TypeVar("Plain")
 
 _DEEPEST: Final = 50

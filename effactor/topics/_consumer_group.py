@@ -11,12 +11,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
 
-from typing_extensions import TypeVar
+from effactor.programs._typevars import M
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-M = TypeVar("M")
 
 
 MOST: Final = 100

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
-from effactor._arguments import waiting_time
+from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, a_ref
 from effactor.programs._parallel import gather
 from effactor.programs._sending import free_ask
 from effactor.programs._structure import slotted
+from effactor.programs._typevars import M
 from effactor.topics._topic import Subscription, Topic, subscription_of
 
 if TYPE_CHECKING:
@@ -22,8 +23,6 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor.topics._topic import Key
-
-M = TypeVar("M")
 
 
 @final
@@ -72,10 +71,9 @@ class Subscribe(Operation[None]):
 
 def a_topic(where: str, given: Topic[M]) -> Topic[M]:
     """Return the argument if it is a topic."""
-    if isinstance(given, Topic):  # pyright: ignore[reportUnnecessaryIsInstance]
-        return given
     hint = f"; write topic({given!r}, MessageType)" if isinstance(given, str) else ""
-    raise TypeError(f"{where}: topic must be a Topic, got {quoted(given)}{hint}")
+    check_type(where, "topic", given, Topic, "a Topic", hint)
+    return given
 
 
 def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Program[None]:

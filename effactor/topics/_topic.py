@@ -13,7 +13,7 @@ from typing_extensions import TypeVar
 from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import quoted
 from effactor._type_hints import named
-from effactor.actors._annotations import message_types
+from effactor.actors._handler import message_types
 from effactor.errors import Undecodable as UndecodableError
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
@@ -281,11 +281,8 @@ class Subscription(Generic[M]):
         is_function = callable(self.topics) and not isinstance(self.topics, type)
         if not (is_function or hasattr(self.topics, "partitions")):
             got = quoted(self.topics)
-            hint = (
-                f"; write topic({got}, ...) or Prefix({got})"
-                if isinstance(self.topics, str)
-                else ""
-            )
+            is_name = isinstance(self.topics, str)
+            hint = f"; write topic({got}, ...) or Prefix({got})" if is_name else ""
             expected = "a Topic, a Prefix or a function of a name"
             raise TypeError(f"{where}: topics must be {expected}, got {got}{hint}")
         if self.group is not None:
@@ -304,7 +301,7 @@ class Subscription(Generic[M]):
                 )
         check_tries(where, self.tries, self.pause)
         number(where, "lease", self.lease, above=True)
-        check_choice(where, "undecodable", self.undecodable, _RULES)
+        check_choice(where, "undecodable", self.undecodable, get_args(Undecodable))
 
     def matches(self, name: str) -> bool:
         """Return whether the subscription includes the topic with this name."""
@@ -316,9 +313,6 @@ class Subscription(Generic[M]):
         topics = self.topics
         named = topics.name if isinstance(topics, Topic) else quoted(topics)
         return named if self.group is None else f"{named} as {self.group}"
-
-
-_RULES: Final[tuple[str, ...]] = get_args(Undecodable)
 
 
 def subscription_of(where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._fork import Fiber as Handle
-from effactor.programs._fork import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._names import name_of
+from effactor.programs._parallel import Fiber as Handle
+from effactor.programs._parallel import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._resources import Finalize
 from effactor.streams._concurrent import AwaitFork, StartFork
 from effactor_interpreters.fibers.frames import leaves

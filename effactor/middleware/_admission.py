@@ -1,4 +1,8 @@
-"""`RetryMiddleware` and `SkipRepeats`: retry a handler, and handle repeats only once."""
+"""Middleware that decides whether and when a handler runs: retries, repeats and rate limits.
+
+`RateLimitMiddleware` is a token bucket, by the generic cell rate algorithm (ITU-T I.371). It stores
+the time from which on the bucket is full again.
+"""
 
 from __future__ import annotations
 
@@ -6,11 +10,11 @@ import asyncio
 import random
 from collections import OrderedDict
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_type, count
+from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import quoted
 from effactor.actors._middleware import Middleware
 from effactor.errors import MessageDropped, Unhandled, is_one_of
@@ -75,11 +79,14 @@ class RetryMiddleware(Middleware):
         remember: int = 1024,
     ) -> None:
         """Check the arguments."""
-        _check(schedule, key, remember)
+        where, expected = "RetryMiddleware", "a Schedule such as spaced(0.1) & recurs(3)"
+        check_type(where, "schedule", schedule, Schedule, expected)
+        expected = "a function of the context and the message, such as lambda ctx, m: m.id"
+        check_callable(where, "key", key, expected, optional=True)
         self._schedule: Schedule[Any] = schedule
         self._on: tuple[type[Exception], ...] = _errors(on)
         self._key: Callable[[MiddlewareContext, Any], object] | None = key
-        self._remember: int = remember
+        self._remember: int = count(where, "remember", remember, 0)
         self._memories: dict[ActorRef[Any], _Memory] = {}
 
     @override
@@ -151,14 +158,6 @@ def _too_late(ctx: Any, at: float) -> bool:
     return ctx.limit is not None and at >= ctx.limit
 
 
-def _check(schedule: Any, key: Any, remember: Any) -> None:
-    expected = "a Schedule such as spaced(0.1) & recurs(3)"
-    check_type("RetryMiddleware", "schedule", schedule, Schedule, expected)
-    expected = "a function of the context and the message, such as lambda ctx, message: message.id"
-    check_callable("RetryMiddleware", "key", key, expected, optional=True)
-    count("RetryMiddleware", "remember", remember, 0)
-
-
 def _errors(given: Any) -> tuple[type[Exception], ...]:
     errors: list[Any] = [*given] if isinstance(given, tuple) else [given]
     for error in errors:
@@ -191,3 +190,75 @@ class SkipRepeats(Middleware):
         if isawaitable(known):
             known = await known
         return None if known else await next_fn(ctx, message)
+
+
+Excess = Literal["wait", "drop"]
+
+_INSTANT = 1e-9
+"""Seconds that the clock may be off by, because it counts in floats."""
+
+
+@final
+class RateLimitMiddleware(Middleware):
+    """Limits the number of messages per second, with a token bucket.
+
+    Args:
+        rate: Messages per second, greater than 0.
+        burst: Number of messages that may pass at the same time after a pause, at least 1.
+        on_excess: The rule for a message above the limit. `"wait"`: the message and the actor wait.
+            `"drop"`: the message is dropped, and its sender gets `MessageDropped`. In both cases, a
+            message is dropped if it would wait beyond its deadline.
+        shared: Whether all actors with this middleware share the limit, for example the limit of an
+            external API. Otherwise each actor has its own limit.
+
+    Raises:
+        ValueError: If *rate* or *burst* is too small, or *on_excess* is unknown.
+    """
+
+    def __init__(
+        self, rate: float, burst: int = 1, on_excess: Excess = "wait", *, shared: bool = False
+    ) -> None:
+        where = "RateLimitMiddleware"
+        number(where, "rate", rate, kind="number of messages a second", above=True)
+        count(where, "burst", burst)
+        check_choice(where, "on_excess", on_excess, get_args(Excess))
+
+        self._interval: float = 1 / rate
+        self._slack: float = (burst - 1) / rate
+        self._words: str = f"{rate:g} messages a second, bursts of {burst}"
+        self._on_excess: Excess = on_excess
+        self._shared: bool = shared
+        # When the next message would pass if there were no bursts, by actor.
+        self._due: dict[ActorRef[Any] | None, float] = {}
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+        """Handle the message as soon as the limit allows it."""
+        now = asyncio.get_running_loop().time()
+        bucket = None if self._shared else ctx.actor_ref
+        due = max(self._due.get(bucket, now), now)
+        wait = due - self._slack - now
+        if wait > _INSTANT:
+            await self._wait(ctx, bucket, due, wait)
+        else:
+            self._due[bucket] = due + self._interval
+        return await next_fn(ctx, message)
+
+    async def _wait(self, ctx: Any, bucket: Any, due: float, wait: float) -> None:
+        if self._on_excess == "drop":
+            ctx.drop(f"the rate limit is exceeded: {self._words}")
+        if _too_late(ctx, asyncio.get_running_loop().time() + wait):
+            ctx.drop(f"the rate limit would delay it beyond its deadline: {self._words}")
+        self._due[bucket] = due + self._interval
+        try:
+            await asyncio.sleep(wait)
+        except BaseException:
+            # Another message may have its turn, if none has a later one already.
+            if self._due.get(bucket) == due + self._interval:
+                self._due[bucket] = due
+            raise
+
+    @override
+    async def on_stopped(self, ref: ActorRef[Any]) -> None:
+        """Forget the actor's bucket."""
+        self._due.pop(ref, None)
