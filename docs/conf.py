@@ -83,7 +83,7 @@ _elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_e
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID"),
-    *("AbstractAgent", "AgentRunResult", "UserContent"),
+    *("AbstractAgent", "AgentRunResult", "UserContent", "ContextVar", "MeterProvider"),
     *("Client", "datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
 ]
@@ -93,7 +93,7 @@ _private = [
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "Intake", "OwnDefinition", "Running", "TestedAgent"),
-    *("Hosts", "Pipe"),
+    *("Carried", "Hosts", "Pipe"),
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [
@@ -222,7 +222,7 @@ def leave_out_rules(
 
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
     """Let these pages be in no table of contents: other pages link to them."""
-    if re.match(r"reference/|examples/|CHANGELOG|SECURITY", app.env.docname):
+    if re.match(r"reference/|examples/|CHANGELOG|CONTRIBUTING|SECURITY", app.env.docname):
         app.env.metadata[app.env.docname]["orphan"] = True
 
 

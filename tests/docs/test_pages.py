@@ -163,7 +163,7 @@ def test_the_page_of_a_failure_can_be_read(
 
 def test_the_built_sidebar_has_at_most_50_entries(page: Page, site: str) -> None:
     page.goto(f"{site}/reference/index.html")
-    assert 0 < page.locator(".sidebar-tree a").count() <= 50
+    assert 0 < page.locator(".sidebar-drawer a").count() <= 50
     assert page.locator(".sidebar-tree .caption").all_text_contents()[:2] == ["Start", "Testing"]
 
 

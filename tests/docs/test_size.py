@@ -16,7 +16,8 @@ def test_the_sidebar_has_at_most_50_entries() -> None:
     with_tables = [page for page in PAGES if "toctree" in page.read_text("utf-8")]
     assert with_tables == [ROOT / "docs/index.md"]
     tables = re.findall(r"(?ms)^```\{toctree\}\n.*?\n\n(.*?)^```$", INDEX)
-    assert 0 < len("".join(tables).splitlines()) <= 50
+    entries = ["the link to the first page", *"".join(tables).splitlines()]
+    assert 1 < len(entries) <= 50
 
 
 def test_the_search_terms_and_its_questions_name_pages_that_exist() -> None:
