@@ -19,7 +19,7 @@ from collections.abc import Collection
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
-from itertools import count
+from itertools import count, repeat
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, cast, final
 
 from typing_extensions import override
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.fibers.frames import Frame
+    from effactor_interpreters.fibers.frames import Entries, Frame
     from effactor_interpreters.fibers.spans import Tracer
 
 A = TypeVar("A")
@@ -119,14 +119,15 @@ def using(values: Carried) -> Generator[None, None, None]:
 
 
 class _Attempt(Lash[Any, Any, Any]):
-    """One attempt of a retry."""
+    """One attempt of a retry. Its source is the program with the attempt's number."""
 
     __slots__ = ()
 
 
 def _attempts(_fiber: Any, retry: Any, frames: Frame) -> tuple[Any, Frame]:
-    numbers = count(1)
-    return retry.expand(lambda source, ended: _Attempt((source, next(numbers)), ended)), frames
+    numbered: Any = zip(repeat(retry.source), count(1))
+    again: Callable[[Any, Any], Any] = lambda _, ended: _Attempt(next(numbered), ended)  # noqa: E731
+    return retry.expand(again), frames
 
 
 def _attempt(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
@@ -144,7 +145,7 @@ class CarryingFiber(Fiber):
 
     __slots__ = ("carrier", "context", "is_replayed", "span", "values")
 
-    entries: ClassVar[dict[type[Any], Any]] = {
+    entries: ClassVar[Entries] = {
         **Fiber.entries,
         Named: _named,
         Retry: _attempts,

@@ -78,7 +78,7 @@ from effactor_interpreters.fibers.signals import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor_interpreters.fibers.frames import Frame
+    from effactor_interpreters.fibers.frames import Entries, Frame
 
 
 class Pending(Protocol):
@@ -134,7 +134,7 @@ class Fiber:
         "within",
     )
 
-    entries: ClassVar[dict[type[Any], Any]] = ENTRIES  # how it enters the nodes that surround one
+    entries: ClassVar[Entries] = ENTRIES
 
     def __init__(self, table: dict[type[Any], Callable[[Any, Fiber], Any]], owner: Any) -> None:
         """Make a fiber, without a start.

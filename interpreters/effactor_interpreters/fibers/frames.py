@@ -9,7 +9,7 @@ A branch may itself wait for branches, thousands deep, so nothing here recurses.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from returns.result import Failure, Success
 
@@ -141,7 +141,10 @@ def _scoped(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
     return p.source, (SCOPE, scope, frames)
 
 
-ENTRIES: dict[type[Any], Callable[[Fiber, Any, Frame], tuple[Any, Frame]]] = {
+Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Frame]]]"
+"""For each node that surrounds another, the function by which a fiber enters it."""
+
+ENTRIES: Entries = {
     Lash: lambda _fiber, p, frames: (p.source, (LASH, p.function, frames)),
     Catch: lambda _fiber, p, frames: (p.source, (CATCH, (p.classes, p.function), frames)),
     Attempt: lambda _fiber, p, frames: (p.source, (ATTEMPT, None, frames)),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, cast, final
 
 from typing_extensions import override
 
@@ -45,7 +45,7 @@ class Items(Iterated[Any]):
         try:
             while self._here is not None:
                 for item in self._here:
-                    if event := pump.run.event():
+                    if event := cast("Any", pump.run.event()):
                         HANDLED.set(event)  # the task of the pump may have taken it
                         if event.span is not None:
                             event.span.enter()
