@@ -159,9 +159,8 @@ class Driver:
         )
         for key, request in machine.new.items():
             name = f"{self._run}/{machine.seed[:8]}/{key}"
-            step = partial(
-                self._performer.perform, name, request.operation, machine.traces.get(key)
-            )
+            trace = machine.traces.get(key)
+            step = partial(self._performer.perform, name, request.operation, trace)
             task = asyncio.create_task(self._perform(step, ended))
             self._tasks[key] = task
             task.add_done_callback(partial(self._done, key, request))

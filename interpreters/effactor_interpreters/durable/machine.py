@@ -33,7 +33,7 @@ from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribers
-from effactor_interpreters.fibers.carrying import Carrier, CarryingFiber
+from effactor_interpreters.fibers.carrying import Carrier
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.stepping import Stepping
@@ -141,15 +141,11 @@ class Machine(Contents):
             self.feed(event)
 
     def _begin(self, program: Any) -> None:
-        self._stepping: Stepping[Any, Any] = Stepping(program, self._admit, self, self._fiber)
-
-    def _fiber(self, table: Any, owner: Any) -> Fiber:
-        if (carrier := self._carrier) is None:
-            return Fiber(table, owner)
-        values = carrier.continued(self._trace)
-        return CarryingFiber(table, owner).carries(
-            carrier, carrier.capture() | values, None, self._is_replayed
-        )
+        fiber: Callable[[Any, Any], Fiber] = Fiber
+        if (carrier := self._carrier) is not None:
+            values = carrier.capture() | carrier.continued(self._trace)
+            fiber = partial(carrier.fiber, values=values, is_replayed=self._is_replayed)
+        self._stepping: Stepping[Any, Any] = Stepping(program, self._admit, self, fiber)
 
     @property
     def outcome(self) -> Exit[Any, Any] | None:

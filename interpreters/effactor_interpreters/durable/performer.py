@@ -22,6 +22,7 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -66,10 +67,9 @@ class Performer:
         """
         current_key.set(key)
         system, outcome = system_of(self._system), None
-        for variable, value in system.carrier.continued(trace or {}).items():
-            variable.set(value)
         if not system.closing:
-            outcome = await self._system.run_free(self._program(key, operation).exit())
+            with using(system.carrier.continued(trace or {})):
+                outcome = await self._system.run_free(self._program(key, operation).exit())
         if outcome is None or system.closing:
             raise asyncio.CancelledError
         error = error_of(outcome)

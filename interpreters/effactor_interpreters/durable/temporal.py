@@ -85,12 +85,7 @@ class Temporal:
         self._host, self._namespace, self._queue = parts
         self._path = f"temporal://{'/'.join(parts)}"
         self._system, self._values, travel = system, programs.values, Travel(programs)
-        own = {
-            "programs": programs,
-            "travel": travel,
-            "system": system.name,
-            "carrier": system.carrier,
-        }
+        own = {"programs": programs, "travel": travel, "system": system}
         subclass = type("Run", (Run,), own | {"__module__": Run.__module__})
         self.workflow: type[Run] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
 

@@ -37,8 +37,8 @@ from effactor_interpreters.durable.machine import Event, Machine
 from effactor_interpreters.durable.performer import LOG, Performer, UnknownClassError
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.travel import Travel
-from effactor_interpreters.fibers.carrying import Carrier
 from effactor_interpreters.runtime.system.operations import log_line
+from effactor_interpreters.runtime.system.system import System
 
 BEAT: Final = 0.5  # seconds between heartbeats; a step learns by them that it is withdrawn
 _SILENCE: Final = timedelta(seconds=10)  # without a heartbeat, after which a step is repeated
@@ -95,12 +95,11 @@ class Run:
 
     programs: ClassVar[Programs]
     travel: ClassVar[Travel]
-    system: ClassVar[str]
-    carrier: ClassVar[Carrier]
+    system: ClassVar[System]
 
     def __init__(self) -> None:
         self._run = workflow.info().workflow_id
-        self.full_path: str = f"/{self.system}/{self._run}"  # in the lines of `free_log`
+        self.full_path: str = f"/{self.system.name}/{self._run}"  # in the lines of `free_log`
         self._machine: Machine | None = None
         self._events: deque[Event] = deque()
         self._steps: dict[str, tuple[asyncio.Task[RawValue], int]] = {}  # with their bytes
@@ -144,7 +143,7 @@ class Run:
 
     async def _to_end(self, start: Event) -> Machine:
         log = partial(_once, partial(log_line, owner=self))
-        spans = self.carrier, workflow.unsafe.is_replaying
+        spans = self.system.carrier, workflow.unsafe.is_replaying
         machine = self._machine = Machine(self._run, self.programs, [start], log, *spans)
         try:
             while True:

@@ -24,7 +24,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, cast
 
 from typing_extensions import override
 
-from effactor._quoting import class_of, quoted
+from effactor._arguments import check_type
+from effactor._quoting import class_of
 from effactor.programs._durability import current_key
 from effactor.programs._environment import Call
 from effactor.programs._names import name_of, name_of_function
@@ -58,11 +59,10 @@ class Carrier:
     """The variables that one system carries."""
 
     def __init__(self, named: Collection[ContextVar[Any]]) -> None:
-        given: Any = named
-        if not isinstance(given, Collection) or any(type(it) is not ContextVar for it in named):
-            raise TypeError(
-                f"ActorSystem: propagate must be a list of ContextVar objects, got {quoted(named)}"
-            )
+        expected = "a list of ContextVar objects"
+        check_type("ActorSystem", "propagate", named, Collection, expected)
+        for each in named:
+            check_type("ActorSystem", "propagate", each, ContextVar, expected)
         self.named: Final[tuple[ContextVar[Any], ...]] = tuple(named)
         self.tracer: Tracer | None = None
 
@@ -95,15 +95,28 @@ class Carrier:
 
     def headers(self, values: Carried | None = None) -> dict[str, str]:
         """Return the headers that continue the trace of *values*, or the current one."""
-        tracer = self.tracer
-        return {} if tracer is None else tracer.headers((values or {}).get(tracer.variable))
+        found: dict[str, str] = {}
+        if (tracer := self.tracer) is not None:
+            tracer.propagate.inject(found, values and values.get(tracer.variable))
+        return found
 
     def continued(self, headers: Any, values: Carried | None = None) -> Carried:
         """Return *values* with the trace of the headers, if these have one."""
-        tracer, values = self.tracer, values or {}
-        if tracer is None:
-            return values
-        return values | {tracer.variable: tracer.continued(headers, values.get(tracer.variable))}
+        if (tracer := self.tracer) is None:
+            return values or {}
+        values = {tracer.variable: tracer.blank} | (values or {})
+        texts = {name: _text(it) for name, it in headers.items() if isinstance(it, str | bytes)}
+        return values | {tracer.variable: tracer.propagate.extract(texts, values[tracer.variable])}
+
+    def fiber(self, table: Any, owner: Any, **fields: Any) -> Fiber:
+        """Make the first fiber of a program, with the current values unless *fields* has some."""
+        made = CarryingFiber(table, owner)
+        vars(made).update({"carrier": self, "values": self.capture()} | fields)
+        return made
+
+
+def _text(value: str | bytes) -> str:
+    return value if isinstance(value, str) else value.decode(errors="replace")
 
 
 @contextmanager
@@ -126,8 +139,7 @@ class _Attempt(Lash[Any, Any, Any]):
 
 def _attempts(_fiber: Any, retry: Any, frames: Frame) -> tuple[Any, Frame]:
     numbered: Any = zip(repeat(retry.source), count(1))
-    again: Callable[[Any, Any], Any] = lambda _, ended: _Attempt(next(numbered), ended)  # noqa: E731
-    return retry.expand(again), frames
+    return cast("Retry[Any]", retry).expand(lambda _, end: _Attempt(next(numbered), end)), frames
 
 
 def _attempt(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
@@ -143,36 +155,25 @@ def _named(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
 class CarryingFiber(Fiber):
     """A fiber with its own values. It has spans for its program, named parts and attempts."""
 
-    __slots__ = ("carrier", "context", "is_replayed", "span", "values")
-
-    entries: ClassVar[Entries] = {
-        **Fiber.entries,
+    entries: ClassVar[Entries] = Fiber.entries | {
         Named: _named,
         Retry: _attempts,
         _Attempt: _attempt,
     }
 
-    def carries(
-        self,
-        carrier: Carrier,
-        values: Carried,
-        context: Context | None = None,
-        is_replayed: Callable[[], bool] = bool,
-    ) -> CarryingFiber:
-        """Give a new fiber its values, and return it."""
-        self.carrier: Carrier = carrier
-        self.values: Carried | None = values  # None while it runs, and they are set
-        self.context: Context | None = context  # in which it runs; None for that of its owner
-        self.is_replayed: Callable[[], bool] = is_replayed
-        self.span: Span | None = None  # of the operation that it waits for
-        return self
+    carrier: Carrier
+    values: Carried | None  # None while it runs, and they are set
+    context: Context | None = None  # in which it runs; None for that of its owner
+    is_replayed: Callable[[], bool] = bool
+    span: Span | None = None  # of the operation that it waits for
 
     @override
     def child(self, program: Program[Any, Any, Any], *labels: str, attached: bool = True) -> Fiber:
-        made = cast("CarryingFiber", super().child(program, *labels, attached=attached))
+        made = super().child(program, *labels, attached=attached)
         # Not always the current ones: a branch may start the next, while this fiber waits.
         values = self.carrier.capture() if self.values is None else self.values
-        return made.carries(self.carrier, values, self.context, self.is_replayed)
+        vars(made).update(vars(self), values=values, span=None)
+        return made
 
     def in_span(self, frames: Frame, name: str, **facts: Any) -> Frame:
         """Begin a span, which ends with the frame that this adds."""
@@ -197,8 +198,7 @@ class CarryingFiber(Fiber):
         return self._carry(self._next)
 
     def _next(self) -> Exit[Any, Any] | None:
-        if self.span is not None:
-            span, self.span = self.span, None
+        if span := vars(self).pop("span", None):
             span.end(*self._resumption)
         return super().turn()
 
@@ -221,8 +221,7 @@ class CarryingFiber(Fiber):
 
     @override
     def cut_off(self) -> tuple[Frame, list[Fiber]]:
-        if self.span is not None:
-            span, self.span = self.span, None
+        if span := vars(self).pop("span", None):
             span.end(outcome="abandoned")
         return super().cut_off()
 

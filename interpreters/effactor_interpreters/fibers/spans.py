@@ -16,8 +16,6 @@ from effactor.errors import AskFailed, Timeout
 from effactor_interpreters.fibers.signals import DEFECT, FAILURE, INTERRUPT, SUCCESS
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from opentelemetry.trace import TracerProvider
 
 _OUTCOMES: Final = {FAILURE: "failed", DEFECT: "raised", INTERRUPT: "interrupted"}
@@ -25,7 +23,7 @@ _OUTCOMES: Final = {FAILURE: "failed", DEFECT: "raised", INTERRUPT: "interrupted
 
 @final
 class Tracer:
-    """Begins spans, and writes and reads the headers by which a trace leaves a process."""
+    """The modules of OpenTelemetry, its context variable, and a tracer."""
 
     def __init__(self, provider: TracerProvider | None) -> None:
         imported("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
@@ -35,22 +33,7 @@ class Tracer:
         self.made: Final[Any] = trace.get_tracer("effactor", tracer_provider=provider)
         self.blank: Final[Any] = context.Context()
         self.variable: Final[Any] = Context().run(context.attach, self.blank).var
-        self._propagate: Final = propagate
-
-    def headers(self, context: Any) -> dict[str, str]:
-        """Return the headers that continue a context of OpenTelemetry, such as `traceparent`."""
-        found: dict[str, str] = {}
-        self._propagate.inject(found, context)
-        return found
-
-    def continued(self, headers: Mapping[str, Any], otherwise: Any = None) -> Any:
-        """Return the context that headers continue; they may have values of any type."""
-        texts = {
-            name: it.decode(errors="replace") if isinstance(it, bytes) else it
-            for name, it in headers.items()
-            if isinstance(it, str | bytes)
-        }
-        return self._propagate.extract(texts, otherwise or self.blank)
+        self.propagate: Final[Any] = propagate
 
 
 @final

@@ -295,10 +295,8 @@ class RedisBroker(Broker):
         :meta private:
         """
         name, known = topic.name, encode(key)
-        is_removed, trace = (
-            message is None and topic.compact,
-            self.carrier and self.carrier.headers(),
-        )
+        is_removed = message is None and topic.compact
+        trace = self.carrier.headers() if self.carrier else None
         packed = b"" if is_removed else pack(topic.codec.encode(message), trace)
         if key is None:
             # Processes that send only one message do not all begin with the same partition.

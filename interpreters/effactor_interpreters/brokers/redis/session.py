@@ -183,9 +183,8 @@ class Session:
             self._more = asyncio.Event()
             self.presence.end()  # of an event loop that is closed
             self._started.add_done_callback(_retrieved)
-            self._tasks = [
-                asyncio.create_task(self._stay(), name=f"at {self.address}", context=Context())
-            ]
+            name = f"at {self.address}"
+            self._tasks = [asyncio.create_task(self._stay(), name=name, context=Context())]
             self._new_inbox()  # before all calls: without it, others take this process for gone
         return self._started
 

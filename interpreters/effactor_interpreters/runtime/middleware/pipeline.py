@@ -278,14 +278,10 @@ def _receive_carried(
         yield  # to go on in that context
     with using(values := envelope.carried or {}):
         if carrier.tracer is not None and not envelope.has_span:
-            span = Span(
-                carrier.tracer,
-                f"handle {type(message).__name__}",
-                "SERVER" if envelope.kind == "ask" else "CONSUMER",
-                actor=envelope.cell.ref.path,
-                sender=envelope.sender and envelope.sender.path,
-                seconds_waited=cell.system.time() - envelope.sent,
-            )
+            name, waited = f"handle {type(message).__name__}", cell.system.time() - envelope.sent
+            kind = "SERVER" if envelope.kind == "ask" else "CONSUMER"
+            path, by = envelope.cell.ref.path, envelope.sender and envelope.sender.path
+            span = Span(carrier.tracer, name, kind, actor=path, sender=by, seconds_waited=waited)
         ending: tuple[Any, ...] = ()
         try:
             answer = yield from _receive_within_limits(envelope, cell, configuration)

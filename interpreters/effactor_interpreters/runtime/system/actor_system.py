@@ -52,6 +52,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World
 
+_SETTINGS = "ask_timeout broker dispatchers propagate renames slow store strategy".split()  # noqa: SIM905
+
 
 class ActorSystem:
     """A system of actors on one event loop.
@@ -92,16 +94,7 @@ class ActorSystem:
     # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
     @override
     def __setattr__(self, name: str, value: object) -> None:
-        if name in {
-            "ask_timeout",
-            "broker",
-            "dispatchers",
-            "renames",
-            "slow",
-            "store",
-            "strategy",
-            "propagate",
-        }:
+        if name in _SETTINGS:
             raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
         super().__setattr__(name, value)
 

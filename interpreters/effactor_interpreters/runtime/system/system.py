@@ -17,7 +17,7 @@ from effactor._arguments import check_type, count, seconds, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._supervision import a_strategy
 from effactor.topics._broker import Broker
-from effactor_interpreters.fibers.carrying import Carrier, CarryingFiber, with_spans
+from effactor_interpreters.fibers.carrying import Carrier, with_spans
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.cell import Cell
@@ -145,11 +145,10 @@ class System(Registry):
             self.subscriptions.broker.carrier = carrier
 
     def _carrying_fiber(self, table: Any, owner: Any) -> Fiber:
-        carrier = self.carrier
-        table = table if carrier.tracer is None else with_spans(table, carrier.tracer)
+        table = table if self.carrier.tracer is None else with_spans(table, self.carrier.tracer)
         # A run would change its context at its first wait, and so break the tokens of its blocks.
         context = None if isinstance(owner, Cell) else copy_context()
-        return CarryingFiber(table, owner).carries(carrier, carrier.capture(), context)
+        return self.carrier.fiber(table, owner, context=context)
 
     @cached_property
     def store(self) -> Store | None:
