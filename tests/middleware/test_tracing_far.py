@@ -200,6 +200,7 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
             await until(lambda: any(span.name == "before" for span in traced.spans))
             while "signal" not in str((await durable.status(run)).waits):  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
+    assert ("run checkout", "UNSET", "abandoned") in traced.outcomes()
     REQUEST.set("unset")
     async with ActorSystem() as system:
         trace_messages(system, traced.provider)
@@ -215,4 +216,3 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
         "request > start checkout > run checkout > before > attempt > call reserve",
         "start checkout",  # of the call that has joined the run
     ]
-    assert ("run checkout", "UNSET", "abandoned") in traced.outcomes()

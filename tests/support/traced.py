@@ -37,7 +37,7 @@ class Traced:
 
     def paths(self) -> list[str]:
         """Return `root > ... > leaf` for each leaf, sorted. All spans must have ended."""
-        assert len(self._begun) == len(self.spans)
+        assert not [span for span in self._begun if span.is_recording()]
         by_id = {span.context.span_id: span for span in self.spans if span.context}
         parents = {span.parent.span_id for span in self.spans if span.parent}
 

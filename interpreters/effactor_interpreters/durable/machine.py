@@ -33,7 +33,6 @@ from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribers
-from effactor_interpreters.fibers.carrying import Carrier
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.stepping import Stepping
@@ -44,6 +43,7 @@ if TYPE_CHECKING:
     from effactor.coordination._handle import Handle
     from effactor.programs._exits import Exit
     from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.fibers.carrying import Carrier
     from effactor_interpreters.fibers.stepping import Request
 
 
