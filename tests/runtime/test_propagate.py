@@ -189,3 +189,25 @@ async def test_values_follow_into_threads_and_out_of_them() -> None:
 def test_only_context_variables_can_be_propagated(given: Any) -> None:
     with pytest.raises(TypeError, match="propagate must be a list of ContextVar objects, got"):
         ActorSystem(propagate=given)
+
+
+@pytest.mark.parametrize("size", [0, 2])
+def test_a_recurring_timer_carries_no_values(world: World, size: int) -> None:
+    log: list[str] = []
+
+    class Clock(Actor[str]):
+        @handler
+        def receive(self, message: str) -> None:
+            if message == "start":
+                self.context.every(1, "tick", ref[0])
+            log.append(seen())
+
+    ref: list[Any] = []
+
+    async def body(system: ActorSystem) -> None:
+        ref.append(await system.spawn(pool(Clock, size) if size else Clock))
+        await request("a", lambda: ref[0].ask("start"))
+        await asyncio.sleep(2.9)
+
+    run(world, body)
+    assert log[:2] == ["a", "unset"]
