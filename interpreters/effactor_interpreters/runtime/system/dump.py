@@ -51,10 +51,11 @@ def dump(system: System, running: FrameType | None = None) -> str:
         mail.update(under_way.receivers(system))
     counts = f"actors: {len(cells):,}, waiting messages: {mail.total():,}"
     lines = [f"/{system.name}{' shuts down' * system.closing} ({counts})"]
-    at: defaultdict[str, list[tuple[float, str]]] = defaultdict(list)
+    at: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)
     for text, place, since in _rows(system, cells, running):
         ago = "" if since is None else f" for {now - since:.1f} s"
-        at[place].append((now if since is None else since, f"{text}{ago}{place}"))
+        alike = place or text.startswith("a task")  # tasks without a line must not hide actors
+        at[alike].append((now if since is None else since, f"{text}{ago}{place}"))
     for rows in sorted(map(sorted, at.values())):
         lines += [text for _, text in rows[:_AT_ONE_LINE]]
         if len(rows) > _AT_ONE_LINE:
