@@ -14,18 +14,24 @@ from fastapi import Body, FastAPI, Header, HTTPException
 app = FastAPI()
 paid: Counter[str] = Counter()  # cents for each order, without the refunded ones
 seen: dict[str, float] = {}  # when each idempotency key came first
+request_ids: dict[str, str] = {}  # of the charge of each order
 
 Key = Annotated[str, Header(alias="Idempotency-Key")]
+RequestId = Annotated[str, Header(alias="X-Request-ID")]
 Text = Annotated[str, Body(embed=True)]
 
 
 def reset() -> None:
     paid.clear()
     seen.clear()
+    request_ids.clear()
 
 
 @app.post("/charges")
-async def charge(key: Key, order: Text, card: Text, cents: Annotated[int, Body()]) -> None:
+async def charge(
+    key: Key, order: Text, card: Text, cents: Annotated[int, Body()], request_id: RequestId
+) -> None:
+    request_ids[order] = request_id
     if card == "blocked":
         raise HTTPException(402)
     if key not in seen:

@@ -3,6 +3,7 @@
 import asyncio
 import subprocess
 import sys
+from collections import defaultdict
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -12,6 +13,11 @@ import httpx
 import pytest
 import uvicorn
 from fastapi import FastAPI
+from opentelemetry.sdk.metrics import MeterProvider
+from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 import provider
 from effactor import ActorSystem, Do, program, virtual, zip_
@@ -150,6 +156,32 @@ def test_an_id_belongs_to_one_order() -> None:
 
     run = simulate(scenario)
     assert run.ok, run.error
+
+
+def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
+    exporter, reader = InMemorySpanExporter(), InMemoryMetricReader()
+    traces, meters = TracerProvider(), MeterProvider([reader])
+    traces.add_span_processor(SimpleSpanProcessor(exporter))
+
+    async def scenario() -> None:
+        provider.reset()
+        app = create_app(traces, meters)
+        async with serving(provider.app, 9000), serving(app, 8000) as client:
+            for name in ("ada", "bob"):
+                body = {"id": name, "seat": name, "card": "visa"}
+                await client.post("/orders", json=body, headers={"X-Request-ID": f"from-{name}"})
+            assert "effactor.durable.runs" in str(reader.get_metrics_data())
+        assert provider.request_ids == {"ada": "from-ada", "bob": "from-bob"}
+
+    run = simulate(scenario)
+    assert run.ok, run.error
+    names: defaultdict[int, set[str]] = defaultdict(set)
+    for span in exporter.get_finished_spans():
+        assert span.context
+        names[span.context.trace_id].add(span.name)
+    print(names)
+    steps = {"POST /orders", "handle Hold", "call Payments.charge", "handle Sell"}
+    assert [steps <= each for each in names.values()] == [True, True]
 
 
 @pytest.mark.slow
