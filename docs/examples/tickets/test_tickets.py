@@ -40,9 +40,11 @@ async def serving(app: FastAPI, port: int) -> AsyncGenerator[httpx.AsyncClient]:
     # `serve` would wake up ten times in each virtual second.
     await server.startup()
     url = f"http://127.0.0.1:{port}"
-    async with httpx.AsyncClient(base_url=url, verify=TLS, timeout=30) as client:
-        yield client
-    await server.shutdown()
+    try:
+        async with httpx.AsyncClient(base_url=url, verify=TLS, timeout=30) as client:
+            yield client
+    finally:
+        await server.shutdown()
 
 
 async def order(client: httpx.AsyncClient, name: str, card: str) -> int:
@@ -170,6 +172,8 @@ def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
             for name in ("ada", "bob"):
                 body = {"id": name, "seat": name, "card": "visa"}
                 await client.post("/orders", json=body, headers={"X-Request-ID": f"from-{name}"})
+            reader.collect()  # the first collection starts to count the runs
+            await asyncio.sleep(1)
             assert "effactor.durable.runs" in str(reader.get_metrics_data())
         assert provider.request_ids == {"ada": "from-ada", "bob": "from-bob"}
 
@@ -179,7 +183,6 @@ def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
     for span in exporter.get_finished_spans():
         assert span.context
         names[span.context.trace_id].add(span.name)
-    print(names)
     steps = {"POST /orders", "handle Hold", "call Payments.charge", "handle Sell"}
     assert [steps <= each for each in names.values()] == [True, True]
 
