@@ -202,10 +202,9 @@ def ask_in_envelope_nowait(
     system = cell.system
     if options is not None:
         check_options("ask_nowait", options)
-    asker = Asker(system)
-    timeout = asker.within(patience(system, timeout, "ask_nowait"))
+    timeout = Asker(system).within(patience(system, timeout, "ask_nowait"))
     limit = None if timeout is None else system.time() + timeout
-    envelope = MessageEnvelope(cell, message, "ask", asker.sender, options, limit)
+    envelope = enveloped(cell, message, None, options, limit)
     reply: Future[Any] = system.world.promise(cell)
     _under_token(envelope, reply)
     if not reply.done():

@@ -371,14 +371,14 @@ class MessageQueue:
 
     def full_error(self, envelope: MessageEnvelope) -> MailboxFull:
         """Make the error of a message that finds no room."""
-        mailbox = self.cell.configuration_made.props.mailbox
+        mailbox = self.configuration.props.mailbox
         capacity = None if mailbox is None else mailbox.capacity
         return MailboxFull(self.cell.full_path, envelope.message, capacity or 0)
 
     def _drop(self, dropped: Any) -> None:
         if self.is_fifo:
             dropped = self._enveloped(dropped)
-        mailbox = self.cell.configuration_made.props.mailbox
+        mailbox = self.configuration.props.mailbox
         reason = f"the mailbox was full ({mailbox!r})"
         error = MessageDropped(self.cell.full_path, dropped.message, reason)
         envelope = dropped if type(dropped) is MessageEnvelope else None
@@ -389,7 +389,7 @@ class MessageQueue:
 
     def _wake(self) -> None:
         self._waking = False
-        self.cell.mail_came()
+        self.cell.system.world.wake(self.cell)
 
     def _woken(self) -> None:
         """Learn from an inbox, on any thread, that it has something."""
@@ -515,26 +515,26 @@ class MessageQueue:
             envelope, waiting = self.blocked[0]
             if _has_given_up(envelope, waiting):
                 self._gone(envelope)
+            elif not (self.is_fifo and envelope.is_simple) and envelope.withdrawn() is not None:
+                self._gone(envelope)
+                self._refuse(envelope)
+                settle(waiting)
             else:
-                if envelope.withdrawn() is not None:
+                try:
+                    with self._lock:
+                        refused = self._put_in(self.inbox, envelope)
+                except Exception as failed:
+                    self.blocked.popleft()
                     self._gone(envelope)
-                    self._refuse(envelope)
-                else:
-                    try:
-                        with self._lock:
-                            refused = self._put_in(self.inbox, envelope)
-                    except Exception as failed:
-                        self.blocked.popleft()
-                        self._gone(envelope)
-                        self._failed(envelope, failed)
-                        if waiting is not None:
-                            waiting.set_exception(failed)
-                        continue
-                    if type(refused) is Full:
-                        break
-                    if refused is not None:
-                        self._drop(refused)
-                    self._wake()
+                    self._failed(envelope, failed)
+                    if waiting is not None:
+                        waiting.set_exception(failed)
+                    continue
+                if type(refused) is Full:
+                    break
+                if refused is not None:
+                    self._drop(refused)
+                self._wake()
                 settle(waiting)
             self.blocked.popleft()
         if self._behind is not None:

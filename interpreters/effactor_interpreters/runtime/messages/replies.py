@@ -18,6 +18,7 @@ from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
+    from asyncio import Future
     from collections.abc import Callable, Generator
 
     from effactor_interpreters.fibers.fiber import Fiber
@@ -362,14 +363,10 @@ class _Links:
 def when_settled(reply: Any, undo: Any) -> None:
     """Call *undo* when *reply* is settled."""
     if isinstance(reply, Wait | FiberWait):
-        timer = reply.timer
-        reply.timer = _Links(undo) if timer is None else _Links(undo, timer.cancel)
+        reply.timer = _Links(undo) if reply.timer is None else _Links(undo, reply.timer.cancel)
     else:
-
-        def settled(_reply: object) -> None:
-            undo()
-
-        reply.add_done_callback(settled)
+        future: Future[Any] = reply
+        future.add_done_callback(lambda _: undo())
 
 
 def new_reply(

@@ -39,13 +39,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 
-def timed(call: Callable[..., Any], cell: Cell, envelope: MessageEnvelope, message: Any) -> Any:
-    """Let *call* call a handler, and warn of each step that takes too long, if there is a limit."""
-    if cell.system.slow is None:
-        return call(cell, envelope, message)
+def timed(cell: Cell, envelope: MessageEnvelope, message: Any) -> Any:
+    """Do the same as `call_handler`, and warn of each step that takes too long."""
     kind: type[Any] = type(message)
     steps = _Steps(cell, kind)
-    answer = steps.run(call, cell, envelope, message)
+    answer = steps.run(call_handler, cell, envelope, message)
     return steps.awaiting(answer) if type(answer) is COROUTINE else answer
 
 
@@ -219,7 +217,7 @@ def receive(
         system.limit((cell, limit))
     try:
         if chain is None:
-            answer: Any = timed(call_handler, cell, envelope, message)
+            answer: Any = (call_handler if system.slow is None else timed)(cell, envelope, message)
             if type(answer) is COROUTINE:
                 answer = yield from answer
             if type(answer) not in PLAIN and isinstance(answer, WORK):
@@ -399,7 +397,7 @@ async def call_from_middleware(cell: Cell, envelope: MessageEnvelope, message: A
         if handler is not None and envelope.is_simple and cell.system.slow is None:
             answer = await handler(cell.actor, message)  # the most frequent case of what follows
         else:
-            answer = timed(call_handler, cell, envelope, message)
+            answer = (call_handler if cell.system.slow is None else timed)(cell, envelope, message)
             if type(answer) is COROUTINE:
                 answer = await answer
         if type(answer) not in PLAIN and isinstance(answer, WORK):
