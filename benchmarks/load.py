@@ -70,7 +70,9 @@ async def askers(system: ActorSystem) -> dict[str, tuple[Any, Any, ClassicActor]
         "one middleware": (await system.spawn(Awaited, middlewares=[Layer()]), layered()),
         "pool of 4": (await system.spawn(pool(Awaited, 4)), Pooled(get)),
     }
-    made = {kind: (ref.ask, other.ask, other) for kind, (ref, other) in kinds.items()}
+    made: dict[str, tuple[Any, Any, ClassicActor]] = {
+        kind: (ref.ask, other.ask, other) for kind, (ref, other) in kinds.items()
+    }
     ref, timed = await system.spawn(Awaited), Timed(get)
     ours, theirs = partial(ref.ask, timeout=TIMEOUT), partial(timed.ask_within, timeout=TIMEOUT)
     return made | {"timeouts": (ours, theirs, timed)}

@@ -147,7 +147,9 @@ class ConfiguredCell(Cell):
     @property
     def configuration_made(self) -> Configuration:
         """Its configuration, which is always there."""
-        return cast("Configuration", self.cold_state.configuration)
+        cold_state: Any = self.cold_state_made  # without calls: each message of a pool comes here
+        configuration: Configuration = cold_state.configuration
+        return configuration
 
     def configure(self, configuration: Configuration) -> None:
         """Begin with this configuration."""

@@ -130,7 +130,7 @@ class PlainCell(Cell):
         timer = awaiting(self, reply, message, timeout, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
         try:
-            return await (reply if asker is None else wait_for(reply))
+            return await (wait_for(reply) if type(reply) is Wait else reply)
         except CancelledError:
             system.world.asker_left(self)
             raise

@@ -178,8 +178,8 @@ def send_ask(
         else:
             idle.state = RUNNING
             reply = begin(idle, envelope, message, fiber)
-        if idle is not cell:
-            mailbox.configuration.router.entered(idle, reply)
+        if idle is not cell and (router := cell.leads) is not None:
+            router.entered(idle, reply)
     else:
         reply = new_reply(cell, message, fiber)
         is_simple = limit is None if envelope is None else envelope.is_simple

@@ -73,12 +73,15 @@ def known_as(name: str) -> Callable[[type[C]], type[C]]:
     return rename
 
 
+def _refuse(_loop: object, task: object) -> None:
+    raise NotImplementedError(task)  # which `supported` notices
+
+
 class _Swapping:
     """The mapping of loops to current tasks, for Pythons without a dict of them (3.14)."""
 
     # asyncio's own functions: with methods written in Python, a swap takes twice as long.
-    # Without the function nothing is swapped, which `supported` notices.
-    _swap: Any = getattr(asyncio.tasks, "_swap_current_task", lambda *_, **__: None)
+    _swap: Any = getattr(asyncio.tasks, "_swap_current_task", _refuse)
     __setitem__: Any = staticmethod(_swap)
     __delitem__: Any = staticmethod(partial(_swap, task=None))
 
