@@ -305,7 +305,7 @@ class Cell(TaskProtocol, FiberOwner):
 
     def idle_cell(self) -> Cell | None:
         """Return the cell that can handle a message at once, or None."""
-        return None
+        return self if self.is_plain and self.state == IDLE else None
 
     async def ask(
         self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
@@ -320,11 +320,11 @@ class Cell(TaskProtocol, FiberOwner):
         reply = send_ask(self, message, None, timeout, options)
         if reply is None:
             return system.output
-        asker = system.current_cell() if type(reply) is Wait else None
+        asker = system.current_cell() if reply.__class__ is Wait else None
         timer = awaiting(self, reply, message, timeout, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
         try:
-            return await (wait_for(reply) if type(reply) is Wait else reply)
+            return await (reply if asker is None else wait_for(reply))
         except CancelledError:
             system.world.asker_left(self)
             raise

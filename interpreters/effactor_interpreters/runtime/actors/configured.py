@@ -170,12 +170,6 @@ class ConfiguredCell(Cell):
         return router.taken() if router.free and mailbox.configuration.policy is None else None
 
     @property
-    def is_threaded(self) -> bool:
-        """Whether any thread may tell it something."""
-        mailbox = self.configuration_made.props.mailbox
-        return mailbox is not None and mailbox.threaded
-
-    @property
     @override
     def leads(self) -> Router | None:
         return self.configuration_made.router
@@ -258,8 +252,8 @@ class ConfiguredCell(Cell):
         mailbox: Any = self.mailbox
         if options is None and type(mailbox) is MessageQueue and mailbox.put_at_once(message):
             return
-        queue = self.queue
-        if queue is None and self.is_threaded:
+        queue, rules = self.queue, self.configuration_made.props.mailbox
+        if queue is None and rules is not None and rules.threaded:
             self.refuse(message)  # on whatever thread
             return
         if queue is not None and queue.thread is not None and queue.thread != get_ident():
@@ -367,8 +361,7 @@ class ConfiguredCell(Cell):
 
 
 def _is_message(item: Any) -> bool:
-    message, _reply = opened(item)
-    return not isinstance(message, SystemMessage)
+    return not isinstance(opened(item)[0], SystemMessage)
 
 
 def _begins_with_message(inbox: Any) -> bool:

@@ -44,10 +44,6 @@ class PlainCell(Cell):
     state: int
 
     @override
-    def idle_cell(self) -> Cell | None:
-        return self if self.state == IDLE else None
-
-    @override
     async def ask(
         self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
@@ -126,11 +122,11 @@ class PlainCell(Cell):
             reply = queue(self, message, None, None)
         if reply is None:
             return system.output
-        asker = system.current_cell() if type(reply) is Wait else None
+        asker = system.current_cell() if reply.__class__ is Wait else None
         timer = awaiting(self, reply, message, timeout, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
         try:
-            return await (wait_for(reply) if type(reply) is Wait else reply)
+            return await (reply if asker is None else wait_for(reply))
         except CancelledError:
             system.world.asker_left(self)
             raise

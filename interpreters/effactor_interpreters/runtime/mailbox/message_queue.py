@@ -156,8 +156,7 @@ class MessageQueue:
         The message of an ask comes with its *reply*, and in an envelope if it needs one.
         """
         # Shortcut of `put`.
-        cell, items = self.cell, self.items
-        system = cell.system
+        cell, system, items = self.cell, self.cell.system, self.items
         if not (self.is_direct and system.world.direct) or get_ident() != system.thread:
             return False
         fifo: Any = self.inbox
