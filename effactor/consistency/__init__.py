@@ -6,7 +6,7 @@ So it works for histories from the simulator, from tests on a live system, and f
 
 from effactor.consistency import models
 from effactor.consistency._history import History, RecordedOperation
-from effactor.consistency._linearizability import Linearizability, Report, diagram, linearizable
+from effactor.consistency._linearizability import Linearizability, diagram, linearizable
 from effactor.consistency._model import ANYTHING, IfTold, Model
 from effactor.consistency._search import DeadEnd
 
@@ -18,7 +18,6 @@ __all__ = [
     "Linearizability",
     "Model",
     "RecordedOperation",
-    "Report",
     "diagram",
     "linearizable",
     "models",

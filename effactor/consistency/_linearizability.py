@@ -24,13 +24,8 @@ if TYPE_CHECKING:
     from effactor.consistency._model import Partition
 
 
-def operations_of(
-    where: str, history: History | Iterable[RecordedOperation]
-) -> list[RecordedOperation]:
+def _operations_of(where: str, given: Any) -> list[RecordedOperation]:
     """List the operations that may have taken effect, in order of beginning."""
-    given: Any = history
-    if isinstance(given, History):
-        return [o for o in given.operations if o.outcome != "fail"]
     try:
         operations: list[Any] = list(given)
     except TypeError:
@@ -46,36 +41,6 @@ def operations_of(
             raise ValueError(f"{where}: two operations have the number {operation.number}")
         numbers.add(operation.number)
     return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)
-
-
-@dataclass(frozen=True)
-class Report:
-    """The result of a check.
-
-    `bool(report)` is True for the verdict `"ok"` and False for `"violated"`. For `"unknown"` it
-    raises `Undecided`.
-
-    Attributes:
-        verdict: `"ok"`, `"violated"`, or `"unknown"` if the limit was reached first.
-        operations: The number of checked operations, without failed ones.
-        configurations: The number of explored configurations.
-        limit: The maximum number of configurations.
-    """
-
-    verdict: Verdict
-    operations: int
-    configurations: int
-    limit: int
-
-    @property
-    def ok(self) -> bool:
-        """Whether the verdict is `"ok"`."""
-        return self.verdict == "ok"
-
-    def __bool__(self) -> bool:
-        if self.verdict == "unknown":
-            raise Undecided(self.operations, self.limit)
-        return self.verdict == "ok"
 
 
 _DIAGRAM_WIDTH: Final = 48
@@ -132,10 +97,17 @@ _WIDTH: Final = 60  # of a state or an answer, in characters
 
 @final
 @dataclass(frozen=True)
-class Linearizability(Report):
+class Linearizability:
     """The result of `linearizable`; `str` returns an explanation.
 
+    `bool(report)` is True for the verdict `"ok"` and False for `"violated"`. For `"unknown"` it
+    raises `Undecided`.
+
     Attributes:
+        verdict: `"ok"`, `"violated"`, or `"unknown"` if the limit was reached first.
+        operations: The number of checked operations, without failed ones.
+        configurations: The number of explored configurations.
+        limit: The maximum number of configurations.
         model: Name of the model.
         parts: The number of parts that were checked separately.
         order: If ok: the operations in an order that the model allows, part after part.
@@ -148,6 +120,10 @@ class Linearizability(Report):
             it.
     """
 
+    verdict: Verdict
+    operations: int
+    configurations: int
+    limit: int
     model: str
     parts: int
     order: tuple[RecordedOperation, ...] = ()
@@ -156,6 +132,16 @@ class Linearizability(Report):
     prefix: tuple[RecordedOperation, ...] = ()
     dead_ends: tuple[DeadEnd, ...] = ()
     _answers: tuple[str, ...] = field(default=(), repr=False)
+
+    @property
+    def ok(self) -> bool:
+        """Whether the verdict is `"ok"`."""
+        return self.verdict == "ok"
+
+    def __bool__(self) -> bool:
+        if self.verdict == "unknown":
+            raise Undecided(self.operations, self.limit)
+        return self.verdict == "ok"
 
     @override
     def __repr__(self) -> str:
@@ -242,7 +228,7 @@ def linearizable(
         TypeError: If an argument is of a wrong type, or a state or key not hashable.
         ValueError: If *limit* is below 1, or an operation ends before it begins.
     """
-    judged = operations_of("linearizable", history)
+    judged = _operations_of("linearizable", history)
     check_type("linearizable", "model", model, Model, "a Model, such as models.register()")
     check_callable(
         "linearizable", "partition", partition, "a function of an operation", optional=True

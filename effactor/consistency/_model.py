@@ -62,10 +62,7 @@ class Model(Generic[S]):
             TypeError: If *initial* is not hashable, or another argument is not a function.
         """
         check_hashable("Model", "initial", initial)
-        if not callable(apply):
-            raise TypeError(
-                f"Model: expected a function of a state and an operation, got {quoted(apply)}"
-            )
+        check_callable("Model", "apply", apply, "a function of a state and an operation")
         check_callable("Model", "partition", partition, "a function of an operation", optional=True)
         expected = "a function of an operation and a result"
         check_callable("Model", "read_only", read_only, expected, optional=True)

@@ -97,23 +97,17 @@ class Search:
         self.ends: list[int] = [-1] * size
         self.reads: list[bool] = [False] * size
         self.completed: int = 0
-        self._number(size)
-
-    def _number(self, size: int) -> None:
-        """Give each operation a bit, and link its beginning with its end."""
+        # Give each operation a bit, and link its beginning with its end.
         begins: dict[int, int] = {}
         unknown: list[tuple[Any, int]] = []
-        for place in range(size):
-            _, is_end, operation = self.records[place]
+        for place, (_, is_end, operation) in enumerate(records):
             if is_end:
                 self.ends[begins.pop(operation.number)] = place
             elif operation.outcome == "ok":
                 begins[operation.number] = place
                 self.bits[place] = self.completed
-                read_only = self.model.read_only
-                self.reads[place] = read_only is not None and read_only(
-                    operation.value, operation.result
-                )
+                if model.read_only is not None:
+                    self.reads[place] = model.read_only(operation.value, operation.result)
                 self.completed += 1
             else:
                 bit = 1 << len(unknown)
@@ -158,7 +152,8 @@ class Search:
                     if known or not twin or taken & twin:
                         explored += 1
                         if explored > limit:
-                            return self._gave_up(limit, stuck, blocked)
+                            hardest = records[stuck][2] if stuck >= 0 else None
+                            return Found("unknown", (), limit, hardest, self._dead_ends(blocked))
                         choices = iter(outcomes(state, operation.value))
                     else:
                         choices = iter(())
@@ -167,7 +162,10 @@ class Search:
                     if (answer != operation.result) if known else same:
                         continue
                     if reads[place] and not same:
-                        self._not_read_only(operation, state)
+                        raise ValueError(
+                            f"{self.model!r}: read_only is true for {operation}, which changes "
+                            f"the state {quoted(state)}; the verdict would be wrong"
+                        )
                     if known:
                         # `base` grows over the operations that are ordered without a gap.
                         after = mask | 1 << (bits[place] - base)
@@ -220,16 +218,6 @@ class Search:
                     left += 1
                 following[previous[place]] = previous[following[place]] = place
         return Found("ok", _listed(path), explored)
-
-    def _gave_up(self, explored: int, stuck: int, blocked: list[tuple[Path, Any]]) -> Found:
-        operation = self.records[stuck][2] if stuck >= 0 else None
-        return Found("unknown", (), explored, operation, self._dead_ends(blocked))
-
-    def _not_read_only(self, operation: RecordedOperation, state: object) -> None:
-        raise ValueError(
-            f"{self.model!r}: read_only is true for {operation}, which changes "
-            f"the state {quoted(state)}; the verdict would be wrong"
-        )
 
     @staticmethod
     def _dead_ends(blocked: list[tuple[Path, Any]]) -> tuple[DeadEnd, ...]:

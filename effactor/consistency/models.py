@@ -112,17 +112,7 @@ def register(initial: Hashable = None) -> Model[Hashable]:
     Returns:
         The model.
     """
-
-    def apply(value: Hashable, operation: Any) -> tuple[Hashable, Any]:
-        match operation:
-            case Read():
-                return value, value
-            case Write(new):
-                return new, ANYTHING
-            case _:
-                _unknown("register", operation, Read, Write)
-
-    return Model(initial, apply, name="register", read_only=_is_read)
+    return _register("register", initial, Read, Write)
 
 
 def cas_register(initial: Hashable = None) -> Model[Hashable]:
@@ -134,19 +124,22 @@ def cas_register(initial: Hashable = None) -> Model[Hashable]:
     Returns:
         The model.
     """
+    return _register("cas_register", initial, Read, Write, CompareAndSet)
 
+
+def _register(name: str, initial: Hashable, *known: type[Any]) -> Model[Hashable]:
     def apply(value: Hashable, operation: Any) -> tuple[Hashable, Any]:
         match operation:
             case Read():
                 return value, value
             case Write(new):
                 return new, ANYTHING
-            case CompareAndSet(expected, new):
+            case CompareAndSet(expected, new) if CompareAndSet in known:
                 return (new, True) if value == expected else (value, False)
             case _:
-                _unknown("cas_register", operation, Read, Write, CompareAndSet)
+                _unknown(name, operation, *known)
 
-    return Model(initial, apply, name="cas_register", read_only=_is_read)
+    return Model(initial, apply, name=name, read_only=_is_read)
 
 
 def counter(initial: int = 0) -> Model[int]:

@@ -11,7 +11,7 @@ import inspect
 from collections.abc import Callable, Iterable
 from copy import copy
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 from typing_extensions import override
 
@@ -168,9 +168,7 @@ class Faults:
         Returns:
             False also for kinds that do not happen at all.
         """
-        if kind not in self.most:
-            return False
-        actors = self.actors[kind]
+        actors = self.actors.get(kind, ())
         return actors is None or target in actors
 
     def without_choice(self) -> Faults | None:
@@ -284,27 +282,18 @@ Recoverable: TypeAlias = Callable[[Situation], bool]
 
 # Values and no closures, so that plans of faults compare by what they permit.
 @dataclass(frozen=True, slots=True, repr=False)
-class _MinorityOf:
+class _OfGroup:
+    rule: Literal["minority_of", "at_least_one_copy"]
     members: frozenset[str]
 
     def __call__(self, situation: Situation) -> bool:
-        return 2 * len(self.members & situation.down) < len(self.members)
-
-    @override
-    def __repr__(self) -> str:
-        return f"minority_of({sorted(self.members)})"
-
-
-@dataclass(frozen=True, slots=True, repr=False)
-class _AtLeastOneCopy:
-    members: frozenset[str]
-
-    def __call__(self, situation: Situation) -> bool:
+        if self.rule == "minority_of":
+            return 2 * len(self.members & situation.down) < len(self.members)
         return bool(self.members - situation.forgetful)
 
     @override
     def __repr__(self) -> str:
-        return f"at_least_one_copy({sorted(self.members)})"
+        return f"{self.rule}({sorted(self.members)})"
 
 
 def minority_of(group: Iterable[Where]) -> Recoverable:
@@ -316,7 +305,7 @@ def minority_of(group: Iterable[Where]) -> Recoverable:
     Returns:
         A predicate for `Faults(recoverable=...)`.
     """
-    return _MinorityOf(_paths("minority_of", group))
+    return _OfGroup("minority_of", _paths("minority_of", group))
 
 
 def eventually_heals(situation: Situation) -> bool:
@@ -340,7 +329,7 @@ def at_least_one_copy(group: Iterable[Where]) -> Recoverable:
     Returns:
         A predicate for `Faults(recoverable=...)`.
     """
-    return _AtLeastOneCopy(_paths("at_least_one_copy", group))
+    return _OfGroup("at_least_one_copy", _paths("at_least_one_copy", group))
 
 
 def _paths(where: str, group: Any) -> frozenset[str]:

@@ -92,10 +92,6 @@ def _integer(value: int) -> str:
     return int.__repr__(value) if value.bit_length() <= _LONG else hex(value)
 
 
-def _microseconds(value: timedelta) -> str:
-    return str(value // timedelta(microseconds=1))
-
-
 # Methods of the base, not of the value: a subclass may have its own ideas.
 _SCALARS: Final[dict[type[Any], Callable[[Any], str]]] = {
     bool: bool.__repr__,
@@ -115,7 +111,7 @@ _SCALARS: Final[dict[type[Any], Callable[[Any], str]]] = {
     datetime: datetime.isoformat,
     date: date.isoformat,
     time: time.isoformat,
-    timedelta: _microseconds,
+    timedelta: lambda value: str(value // timedelta(microseconds=1)),
     UUID: UUID.__str__,
     PurePath: PurePath.as_posix,
 }

@@ -130,36 +130,19 @@ def to_json(trace: Trace, indent: int | None) -> str:
     Returns:
         An object with `records` and `outcome`, its keys sorted.
     """
-    document = {
-        "records": [
-            {
-                "step": r.step,
-                "kind": r.kind,
-                "source": r.source,
-                "target": r.target,
-                "subject": jsonable(r.subject),
-                "time": r.time,
-                "within": list(r.within),
-            }
-            for r in trace.records
-        ],
-        "outcome": jsonable(trace.outcome),
-    }
+    records = [jsonable(record)["fields"] for record in trace.records]
+    document = {"records": records, "outcome": jsonable(trace.outcome)}
     return json.dumps(document, indent=indent, sort_keys=True, allow_nan=False)
 
 
-def jsonable(value: object) -> Any:
-    """Turn a value into what JSON can say.
+def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
+    """Turn a value into what JSON can say; *path* has the identities of the containers around it.
 
     Returns:
         Plain data as it is; a value with fields as `{"type": ..., "fields": ...}`,
         without the fields that its repr hides; anything else as its repr, without
         memory addresses.
     """
-    return _jsonable(value, ())
-
-
-def _jsonable(value: Any, path: tuple[int, ...]) -> Any:
     cls = class_of(value)
     if value is None or cls is bool or cls is str:
         return value
@@ -178,14 +161,14 @@ def _jsonable(value: Any, path: tuple[int, ...]) -> Any:
     path = (*path, id(value))
     found = shown_fields(value)
     if found is not None:
-        inside = {name: _jsonable(content, path) for name, content in found}
+        inside = {name: jsonable(content, path) for name, content in found}
         return {"type": cls.__qualname__, "fields": inside}
     if issubclass(cls, BaseContainer):  # Success and Failure, for two
-        return {"type": cls.__qualname__, "fields": {"value": _jsonable(value._inner_value, path)}}  # noqa: SLF001
+        return {"type": cls.__qualname__, "fields": {"value": jsonable(value._inner_value, path)}}  # noqa: SLF001
     if cls in {list, tuple, deque}:
-        return [_jsonable(content, path) for content in value]
+        return [jsonable(content, path) for content in value]
     if cls in {set, frozenset}:
-        return [_jsonable(content, path) for content in sorted(value, key=canonical)]
+        return [jsonable(content, path) for content in sorted(value, key=canonical)]
     if issubclass(cls, dict):
         return _object(value, path)
     return shown(value, _REPR)
@@ -193,10 +176,10 @@ def _jsonable(value: Any, path: tuple[int, ...]) -> Any:
 
 def _object(value: Any, path: tuple[int, ...]) -> Any:
     if all(isinstance(key, str) for key in value):
-        return {str(key): _jsonable(content, path) for key, content in value.items()}
+        return {str(key): jsonable(content, path) for key, content in value.items()}
     # Keys that JSON has no words for: a list of pairs.
     return [
-        [_jsonable(key, path), _jsonable(value[key], path)] for key in sorted(value, key=canonical)
+        [jsonable(key, path), jsonable(value[key], path)] for key in sorted(value, key=canonical)
     ]
 
 
@@ -307,19 +290,8 @@ _MARKER: Final = (
 )
 
 
-def picture(width: float, height: float, parts: Iterable[str]) -> str:
-    """Put the parts of a picture together."""
-    size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
-    start = f'<svg xmlns="http://www.w3.org/2000/svg" class="effactor" {size} role="img">'
-    return "".join([start, f"<style>{_STYLE}</style>", _MARKER, *parts, "</svg>"])
-
-
-def line(
-    x: float, y: float, to_x: float, to_y: float, *, arrow: bool = False, kind: str = "l"
-) -> str:
-    """Draw a straight line."""
-    end = ' marker-end="url(#a)"' if arrow else ""
-    return f'<path class="{kind}"{end} d="M{x:.1f} {y:.1f}L{to_x:.1f} {to_y:.1f}"/>'
+def _line(look: str, x: float, y: float, to_x: float, to_y: float) -> str:
+    return f'<path {look} d="M{x:.1f} {y:.1f}L{to_x:.1f} {to_y:.1f}"/>'
 
 
 def words(text: str, x: float, y: float) -> str:
@@ -357,7 +329,7 @@ def sequence(records: Sequence[TraceRecord]) -> str:
     bottom = _EDGE + (len(drawn) + 1) * _ROW
     parts: list[str] = []
     for path, x in place.items():
-        parts += [words(_cut(path, _COLUMN), x, _EDGE), line(x, _EDGE + 6, x, bottom, kind="g")]
+        parts += [words(_cut(path, _COLUMN), x, _EDGE), _line('class="g"', x, _EDGE + 6, x, bottom)]
     for row, record in enumerate(drawn, 1):
         start, end = (place[path] for path in _ends(record))
         y = _EDGE + row * _ROW
@@ -369,13 +341,16 @@ def sequence(records: Sequence[TraceRecord]) -> str:
             parts.append(f'<circle class="c" cx="{start:.1f}" cy="{y - 8:.1f}" r="3"/>')
         else:
             kind = "d" if record.kind in _OUTCOMES else "l"
-            parts.append(line(start, y, end, y, arrow=True, kind=kind))
+            parts.append(_line(f'class="{kind}" marker-end="url(#a)"', start, y, end, y))
         parts.append("</g>")
     if len(records) > len(drawn):
         bottom += _ROW
         parts.append(words(f"{len(records) - len(drawn)} more are not drawn", _EDGE, bottom - 8))
-    width = 2 * _EDGE + max(1, len(place)) * _COLUMN
-    return f'<div style="overflow-x:auto">{picture(width, bottom + _EDGE, parts)}</div>'
+    width, height = 2 * _EDGE + max(1, len(place)) * _COLUMN, bottom + _EDGE
+    size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
+    svg = f'<svg xmlns="http://www.w3.org/2000/svg" class="effactor" {size} role="img">'
+    picture = "".join([svg, f"<style>{_STYLE}</style>", _MARKER, *parts, "</svg>"])
+    return f'<div style="overflow-x:auto">{picture}</div>'
 
 
 def _ends(record: TraceRecord) -> tuple[str, str]:

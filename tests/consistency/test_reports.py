@@ -240,7 +240,7 @@ def test_a_model_may_allow_several_outcomes() -> None:
         pytest.param(
             lambda: Model(0, 1),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
             TypeError,
-            "expected a function of a state and an operation, got 1",
+            "apply must be a function of a state and an operation, got 1",
             id="function",
         ),
         pytest.param(

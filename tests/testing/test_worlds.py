@@ -21,7 +21,7 @@ from hypothesis.database import InMemoryExampleDatabase
 from hypothesis.errors import DeadlineExceeded
 from races import Counter, Get, Set, add_one, count
 
-from effactor import ActorRef, Do, free_random, free_sleep, program, pure
+from effactor import ActorRef, Do, free_call, free_random, free_sleep, program, pure
 from effactor.errors import AskFailed, BadToken
 from effactor.interpreters import Faults, Simulation, replay
 from effactor.testing import World, worlds
@@ -83,6 +83,26 @@ def test_every_strategy_finds_it_by_drawing_alone(strategy: str) -> None:
     test = settings(QUICK, max_examples=300)(seed(1)(a_test(schedules=1, strategy=strategy)))
     _, said = notes_of(test)
     assert "shrunk: 1 deviation from the default order" in said
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", ["random", "deviations", "pos"])
+def test_hypothesis_draws_the_order_of_each_strategy(strategy: str) -> None:
+    orders: set[tuple[int, ...]] = set()
+
+    def scenario(sim: Simulation) -> tuple[int, ...]:
+        order: list[int] = []
+        sim.run_all([free_call(order.append, number) for number in range(3)])
+        return tuple(order)
+
+    @settings(QUICK, max_examples=15)
+    @seed(1)
+    @given(world=worlds(schedules=1, strategy=strategy))
+    def test_orders(world: World) -> None:
+        orders.add(world.run(scenario))
+
+    test_orders()
+    assert len(orders) > 1
 
 
 def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import collections
-import collections.abc
 import inspect
 import types
 import typing
+from collections import abc, deque
 from collections.abc import Awaitable, Mapping
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -18,10 +18,9 @@ from uuid import UUID
 
 from effactor._fields import names_of
 from effactor._quoting import class_of, quoted
-from effactor._type_hints import arguments_of, unaliased
+from effactor._type_hints import unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._durability import Signal
-from effactor.programs._effects import Effect
 from effactor.programs._environment import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._structure import is_program
@@ -30,11 +29,6 @@ from effactor_interpreters.fibers.synchronous import EPOCH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-
-
-def effect_answer(effect: Any) -> Any:
-    """Return the type of an effect's result."""
-    return (arguments_of(effect.__class__, Effect) or (Any,))[0]
 
 
 def call_answer(function: Callable[..., Any]) -> Any:
@@ -85,19 +79,14 @@ _EMPTY: Final[dict[Any, Callable[[], Any]]] = {
     cls: cls
     for cls in (
         *(bool, int, float, complex, str, bytes, bytearray),
-        *(list, dict, tuple, set, frozenset, collections.deque),
+        *(list, dict, tuple, set, frozenset, deque),
     )
 }
 
 _ABSTRACT: Final[dict[Any, type[Any]]] = {
-    collections.abc.Iterable: list,
-    collections.abc.Collection: list,
-    collections.abc.Sequence: list,
-    collections.abc.MutableSequence: list,
-    collections.abc.Mapping: dict,
-    collections.abc.MutableMapping: dict,
-    collections.abc.Set: set,
-    collections.abc.MutableSet: set,
+    **dict.fromkeys((abc.Iterable, abc.Collection, abc.Sequence, abc.MutableSequence), list),
+    **dict.fromkeys((abc.Mapping, abc.MutableMapping), dict),
+    **dict.fromkeys((abc.Set, abc.MutableSet), set),
 }
 
 
@@ -110,9 +99,12 @@ def zero(annotation: Any) -> Any:
         or enum; a fixed date, time or UUID; an instance of a class whose fields all
         have defaults. `NO_ZERO` if the type has none of these.
     """
-    inner = _unwrapped(annotation)
-    if inner is not NO_ZERO:
-        return zero(inner)
+    if typing.get_origin(annotation) is typing.Annotated:
+        return zero(annotation.__origin__)
+    if isinstance(annotation, typing.NewType):
+        return zero(annotation.__supertype__)
+    if (plain := unaliased(annotation)) is not annotation:
+        return zero(plain)
     if annotation in _EMPTY:
         return _EMPTY[annotation]()
     if annotation in _FIXED:
@@ -134,16 +126,6 @@ def zero(annotation: Any) -> Any:
     return _instance(cls) if isinstance(cls, type) else NO_ZERO
 
 
-def _unwrapped(annotation: Any) -> Any:
-    """Return the type that an annotation stands for, or `NO_ZERO` if it is one itself."""
-    if typing.get_origin(annotation) is typing.Annotated:
-        return annotation.__origin__
-    if isinstance(annotation, typing.NewType):
-        return annotation.__supertype__
-    plain = unaliased(annotation)
-    return NO_ZERO if plain is annotation else plain
-
-
 def _instance(cls: Any) -> Any:
     if issubclass(cls, Enum):
         return next(iter(cls), NO_ZERO)
@@ -151,20 +133,14 @@ def _instance(cls: Any) -> Any:
         return NO_ZERO if cls.__required_keys__ else cls()
     if names_of(cls) is not None:
         known = not issubclass(cls, BaseException | ActorRef | Program)
-        return _made(cls) if known and _needs_nothing(cls) else NO_ZERO
+        return _made(cls) if known else NO_ZERO
     return NO_ZERO if _EMPTY.keys().isdisjoint(cls.__mro__) else _made(cls)
-
-
-def _needs_nothing(cls: type[Any]) -> bool:
-    parameters = inspect.signature(cls).parameters.values()
-    variadic = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD}
-    return all(p.default is not p.empty or p.kind in variadic for p in parameters)
 
 
 def _made(cls: type[Any]) -> Any:
     try:
         return cls()
-    except Exception:  # a constructor of the user's may raise anything
+    except Exception:  # it needs arguments; and a constructor of the user's may raise anything
         return NO_ZERO
 
 
@@ -211,12 +187,8 @@ class Answers:
             `NO_STUB` if there is none.
         """
         for key in _keys(operation, subject):
-            try:
-                stub = self.stubs.get(key, NO_STUB)
-            except TypeError:  # a message that holds a list has no hash, and is no key
-                continue
-            if stub is not NO_STUB:
-                return stub
+            with suppress(KeyError, TypeError):  # a message that holds a list has no hash
+                return self.stubs[key]
         return NO_STUB
 
     def of_actor(self, actor: Any) -> Any:

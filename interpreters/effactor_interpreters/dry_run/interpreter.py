@@ -146,10 +146,6 @@ class Recorder(VirtualOwner):
             )
         self.record(kind, self.path, target, subject)
 
-    def outcome(self, kind: Kind, target: str, subject: Any) -> None:
-        """Record how an operation ended: `reply` or `failure`."""
-        self.record(kind, target, self.path, subject)
-
     def record(self, kind: Kind, source: str, target: str, subject: Any) -> None:
         """Append a record, with all that the recorder knows itself."""
         if type(subject) in _CONTAINERS:

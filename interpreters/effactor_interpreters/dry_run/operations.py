@@ -6,6 +6,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection
 from datetime import timedelta
 from functools import partial
+from itertools import count
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
@@ -13,7 +14,7 @@ from returns.maybe import Maybe, Nothing, Some
 
 from effactor import programs as ops
 from effactor._quoting import class_of
-from effactor._type_hints import named
+from effactor._type_hints import arguments_of, named
 from effactor.actors._message import TaskMessage, declared
 from effactor.actors._ref import ActorRef
 from effactor.coordination._deferred import DeferredGet
@@ -37,7 +38,7 @@ from effactor.programs._sending import (
     Unbecome,
     UnstashAll,
 )
-from effactor.programs._services import Needs, is_need
+from effactor.programs._services import is_need
 from effactor.programs._structure import is_program
 from effactor.streams._sources import Known, Open, Wait
 from effactor.topics._operations import Publish, Subscribe, Subscribers
@@ -47,7 +48,6 @@ from effactor_interpreters.dry_run.answers import (
     NO_ZERO,
     actor_name,
     call_answer,
-    effect_answer,
     resolve,
     value_of,
     zero,
@@ -58,6 +58,8 @@ from effactor_interpreters.fibers.synchronous import EPOCH, without_fibers
 from effactor_interpreters.fibers.timeouts import Sleeping
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from effactor.traces._record import Kind
     from effactor_interpreters.dry_run.answers import Answers
     from effactor_interpreters.dry_run.interpreter import Recorder
@@ -85,48 +87,47 @@ class Operations:
     def __init__(self, recorder: Recorder, answers: Answers) -> None:
         self._recorder = recorder
         self._answers = answers
-        self._uuids = 0
+        self._path = recorder.path
         self._numbers: Counter[str] = Counter()
 
     def table(self) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
         """List the functions by operation."""
-        coordination = dict.fromkeys((*COORDINATION, ops.Signal), self.coordinate)
-        return {**without_fibers(self._answering()), **coordination, ops.Sleep: self.sleep}
-
-    def _answering(self) -> dict[type[Any], Callable[[Any], Any]]:
-        return {
+        own, plain, drawn, uuids = self._path, self._plain, self._drawn, count(1)
+        answering: dict[type[Any], Callable[[Any], Any]] = {
             ops.Ask: lambda o: self._ask(o, o.ref.path),
             ops.AskEphemeral: self.ask_ephemeral,
-            ops.Tell: lambda o: self._plain("tell", o.ref.path, o.message, o),
-            Publish: lambda o: self._plain("publish", o.topic.name, o.message, o),
-            Subscribe: lambda o: self._plain("subscribe", self._recorder.path, o, o),
-            Subscribers: lambda o: self._plain("lookup", o.topic.name, None, o, ()),
-            ops.Stop: lambda o: self._plain("stop", o.ref.path, o.mode, o),
-            ops.Join: lambda o: self._plain("join", o.ref.path, None, o),
-            ops.Watch: lambda o: self._plain("watch", o.ref.path, None, o),
-            ops.Unwatch: lambda o: self._plain("unwatch", o.ref.path, None, o),
-            ops.Log: lambda o: self._plain("log", self._recorder.path, o, o),
-            ops.Spawn: self.spawn,
-            ops.Lookup: self.lookup,
-            ops.Self: self.own_ref,
-            ops.Now: self.now,
-            ops.Random: lambda o: self._drawn("random", o, 0.5),
-            ops.Uuid: self.uuid,
+            ops.Tell: lambda o: plain("tell", o.ref.path, o.message, o),
+            Publish: lambda o: plain("publish", o.topic.name, o.message, o),
+            Subscribe: lambda o: plain("subscribe", own, o, o),
+            Subscribers: lambda o: plain("lookup", o.topic.name, None, o, ()),
+            ops.Stop: lambda o: plain("stop", o.ref.path, o.mode, o),
+            ops.Join: lambda o: plain("join", o.ref.path, None, o),
+            ops.Watch: lambda o: plain("watch", o.ref.path, None, o),
+            ops.Unwatch: lambda o: plain("unwatch", o.ref.path, None, o),
+            ops.Log: lambda o: plain("log", own, o, o),
+            ops.Spawn: lambda o: self._ref("spawn", self._path_of(o), o.actor, o),
+            ops.Lookup: lambda o: self._ref("lookup", o.path, o.path, o),
+            ops.Self: lambda o: self._ref("self", own, None, o),
+            ops.Now: lambda o: drawn("now", o, self._now()),
+            ops.Random: lambda o: drawn("random", o, 0.5),
+            ops.Uuid: lambda o: drawn("uuid", o, UUID(int=next(uuids), version=4)),
             ops.Call: self.call,
             AskStream: self.ask_stream,
             NextReply: lambda o: o.replies.stream.next(),
             CloseReplies: lambda o: o.replies.stream.close(),
             Open: self.open_source,
             Wait: lambda o: o.function(),
-            Stash: lambda o: self._plain("stash", self._recorder.path, None, o),
-            Become: lambda o: self._plain("become", self._recorder.path, o, o),
-            Unbecome: lambda o: self._plain("unbecome", self._recorder.path, None, o),
-            UnstashAll: lambda o: self._drawn("unstash", o, 0),
-            ScheduleOnce: lambda o: self._plain(
+            Stash: lambda o: plain("stash", own, None, o),
+            Become: lambda o: plain("become", own, o, o),
+            Unbecome: lambda o: plain("unbecome", own, None, o),
+            UnstashAll: lambda o: drawn("unstash", o, 0),
+            ScheduleOnce: lambda o: plain(
                 "schedule", o.ref.path, o, o, Timer(o.delay, o.ref, o.message)
             ),
-            CancelTimer: lambda o: self._plain("cancel", self._recorder.path, o, o, answer=True),
+            CancelTimer: lambda o: plain("cancel", own, o, o, answer=True),
         }
+        coordination = dict.fromkeys((*COORDINATION, ops.Signal), self.coordinate)
+        return {**without_fibers(answering), **coordination, ops.Sleep: self.sleep}
 
     # ------------------------------------------------------------ answered by others
 
@@ -142,21 +143,20 @@ class Operations:
         origin: Any = operation.source.origin
         if isinstance(origin, Collection):  # to iterate over it does nothing else
             return Known(origin)  # pyright: ignore[reportUnknownArgumentType]
-        path = self._recorder.path
-        self._recorder.begin("call", path, operation)
+        self._recorder.begin("call", self._path, operation)
         stub = self._answers.find(operation, origin)
         if stub is NO_STUB and isinstance(origin, Subscription):
             stub = self._answers.find(operation, origin.topics)  # pyright: ignore[reportUnknownMemberType]
-        return Known(self._settled(path, lambda: () if stub is NO_STUB else resolve(stub)))
+        return Known(self._settled(self._path, lambda: () if stub is NO_STUB else resolve(stub)))
 
     def ask_ephemeral(self, operation: ops.AskEphemeral[Any, Any]) -> Any:
         """Reply instead of an actor that exists for this one message."""
-        path = f"/{operation.name or self._numbered(operation.actor)}"
+        path = self._path_of(operation)
         self._recorder.begin("spawn", path, operation.actor)
         try:
             return self._ask(operation, path)
         finally:
-            self._recorder.record("stop", self._recorder.path, path, "graceful")
+            self._recorder.record("stop", self._path, path, "graceful")
 
     def _ask(self, operation: ops.Ask[Any, Any] | ops.AskEphemeral[Any, Any], path: str) -> Any:
         message = operation.message
@@ -173,7 +173,7 @@ class Operations:
         if not is_one_of(error, (AskFailed, *declared(cls).failures)):
             cause = error if isinstance(error, BaseException) else Failed(error)
             error = HandlerFailed(path, message, cause)
-        self._recorder.outcome("failure", path, error)
+        self._recorder.record("failure", path, self._path, error)
         raise OperationFailed(error)
 
     def _reply(self, operation: ops.Ask[Any, Any] | ops.AskEphemeral[Any, Any]) -> Any:
@@ -200,35 +200,30 @@ class Operations:
 
     def call(self, operation: ops.Call[Any]) -> Any:
         """Return a result in place of the function, without calling it."""
-        path, function = self._recorder.path, operation.function
-        self._recorder.begin("call", path, operation)
+        function = operation.function
+        self._recorder.begin("call", self._path, operation)
         stub = self._answers.find(operation, function)
         if stub is NO_STUB:
             answer = self._zero(operation.describe(), call_answer(function), shown(function))
-            return self._replied(path, answer)
-        return self._settled(path, lambda: resolve(stub, *operation.args, **operation.kwargs))
+            return self._replied(self._path, answer)
+        return self._settled(self._path, lambda: resolve(stub, *operation.args, **operation.kwargs))
 
     def perform(self, effect: Effect[Any]) -> Any:
         """Return a result in place of the effect's handler; the engine's `Handle` calls this."""
-        path = self._recorder.path
-        self._recorder.begin("perform", path, effect)
+        self._recorder.begin("perform", self._path, effect)
         stub = self._answers.find(Perform(effect), effect)
-        if stub is NO_STUB and is_need(effect):
-            return self._missing(effect)
+        if stub is NO_STUB and is_need(effect):  # a service is no value that could be made up
+            name = effect.service.__name__
+            advice = (
+                f"wrap the program in provide({name}, implementation), or write dry_run(..., "
+                f"answers={{service({name}): pure(implementation)}})"
+            )
+            self._recorder.abandon(MissingAnswer(f"service({name})", advice))
         if stub is NO_STUB:
-            name = type(effect).__name__
-            answer = self._zero(f"perform {shown(effect)}", effect_answer(effect), name)
-            return self._replied(path, answer)
-        return self._settled(path, lambda: resolve(stub, effect), fails=(), runs=True)
-
-    def _missing(self, need: Needs[Any]) -> Any:
-        """Give up: a service is no value that could be made up."""
-        name = need.service.__name__
-        advice = (
-            f"wrap the program in provide({name}, implementation), or write dry_run(..., "
-            f"answers={{service({name}): pure(implementation)}})"
-        )
-        return self._recorder.abandon(MissingAnswer(f"service({name})", advice))
+            name, (kind, *_) = type(effect).__name__, arguments_of(type(effect), Effect) or (Any,)
+            answer = self._zero(f"perform {shown(effect)}", kind, name)
+            return self._replied(self._path, answer)
+        return self._settled(self._path, lambda: resolve(stub, effect), fails=(), runs=True)
 
     def _zero(self, operation: str, annotation: Any, name: str, key: str = "") -> Any:
         answer = zero(annotation)
@@ -242,7 +237,7 @@ class Operations:
         return self._recorder.abandon(MissingAnswer(operation, advice))
 
     def _replied(self, path: str, answer: Any) -> Any:
-        self._recorder.outcome("reply", path, answer)
+        self._recorder.record("reply", path, self._path, answer)
         return answer
 
     def _settled(
@@ -273,7 +268,7 @@ class Operations:
         except Exception as raised:  # whatever a stub may raise
             error = raised
             is_failure = fails is not None and isinstance(raised, fails)
-        self._recorder.outcome("failure", path, error)
+        self._recorder.record("failure", path, self._path, error)
         if is_failure:
             raise OperationFailed(error)
         raise error if isinstance(error, Exception) else Failed(error)
@@ -293,56 +288,38 @@ class Operations:
 
     def sleep(self, operation: ops.Sleep, fiber: Fiber) -> Any:
         """Wait on the virtual clock, unless the user has another answer."""
-        stubbed = self._answers.find(operation) is not NO_STUB
-        answer = self._plain("sleep", self._recorder.path, operation.seconds, operation)
-        sleeping = Sleeping(fiber, operation.seconds, answer if stubbed else None)
-        return fiber.wait(sleeping)
+        answer = self._plain("sleep", self._path, operation.seconds, operation)
+        return fiber.wait(Sleeping(fiber, operation.seconds, answer))
 
     def coordinate(self, operation: Any, fiber: Fiber) -> Any:
         """Do it with the queues, signals and so on of this run, unless the user has an answer."""
         stub = self._answers.find(operation)
-        path = self._recorder.path
-        self._recorder.begin("coordinate", path, operation)
+        self._recorder.begin("coordinate", self._path, operation)
         if stub is NO_STUB:
             perform: Callable[..., Any] = COORDINATION.get(class_of(operation), receive_signal)
             return perform(operation, fiber)
         fails = () if type(operation) is DeferredGet else None
-        return self._settled(path, lambda: resolve(stub, operation), fails=fails)
+        return self._settled(self._path, lambda: resolve(stub, operation), fails=fails)
 
-    def spawn(self, operation: ops.Spawn[Any]) -> Any:
-        """Return the ref that the actor would have; the actor is not even made."""
-        ref: ActorRef[Any] = ActorRef.at(f"/{operation.name or self._numbered(operation.actor)}")
-        return self._plain("spawn", ref.path, operation.actor, operation, ref)
-
-    def _numbered(self, factory: Any) -> str:
-        """Name an actor that was given no name."""
-        kind = actor_name(factory)
-        self._numbers[kind] += 1
-        return f"{kind}#{self._numbers[kind]}"
-
-    def lookup(self, operation: ops.Lookup[Any, Any]) -> Any:
+    def _ref(self, kind: Kind, path: str, subject: Any, operation: Any) -> Any:
         """Return a ref, as if the actor was there."""
-        ref: ActorRef[Any] = ActorRef.at(operation.path)
-        return self._plain("lookup", ref.path, operation.path, operation, ref)
+        ref: ActorRef[Any] = ActorRef.at(path)
+        return self._plain(kind, ref.path, subject, operation, ref)
 
-    def own_ref(self, operation: ops.Self[Any]) -> Any:
-        """Return the program's own ref."""
-        ref: ActorRef[Any] = ActorRef.at(self._recorder.path)
-        return self._plain("self", ref.path, None, operation, ref)
-
-    def now(self, operation: ops.Now[Any]) -> Any:
+    def _now(self) -> datetime:
         """Return the virtual time, which only sleeping moves."""
-        return self._drawn(
-            "now", operation, EPOCH + timedelta(microseconds=self._recorder.nanoseconds // 1000)
-        )
+        return EPOCH + timedelta(microseconds=self._recorder.nanoseconds // 1000)
 
-    def uuid(self, operation: ops.Uuid[Any]) -> Any:
-        """Return a UUID with the next number."""
-        self._uuids += 1
-        return self._drawn("uuid", operation, UUID(int=self._uuids, version=4))
+    def _path_of(self, operation: ops.Spawn[Any] | ops.AskEphemeral[Any, Any]) -> str:
+        """Return the path that a new actor would have."""
+        if operation.name:
+            return f"/{operation.name}"
+        kind = actor_name(operation.actor)
+        self._numbers[kind] += 1
+        return f"/{kind}#{self._numbers[kind]}"
 
     def _drawn(self, kind: Kind, operation: Any, answer: Any) -> Any:
         """Record an operation that has no argument, with its answer in that place."""
         stubbed = self._answers.find(operation) is not NO_STUB
         subject = None if stubbed else answer
-        return self._plain(kind, self._recorder.path, subject, operation, answer)
+        return self._plain(kind, self._path, subject, operation, answer)

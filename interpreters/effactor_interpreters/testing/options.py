@@ -66,24 +66,14 @@ _HELP: Final = {
     "max_delay": "seconds by which calls may be late in one run (default: 1; for --explore: 0)",
     "jitter": "fraction of its time by which a sleep may be longer; 0 keeps the exact order",
 }
-_METAVARS: Final = {
-    "budget": "SECONDS",
-    "max_delay": "SECONDS",
-    "strategy": "NAME",
-    "order": "NAME",
-}
 
 
 def add_options(parser: pytest.Parser) -> None:
     """Declare the options and the settings of the configuration file."""
     group = parser.getgroup("effactor", "effactor: tests in the simulator")
     for name in _READ:
-        group.addoption(
-            f"--effactor-{name.replace('_', '-')}",
-            type=_READ[name],
-            metavar=_METAVARS.get(name, "N"),
-            help=_HELP[name],
-        )
+        flag = f"--effactor-{name.replace('_', '-')}"
+        group.addoption(flag, type=_READ[name], metavar=name.upper(), help=_HELP[name])
         # As text, because older versions of pytest know no numbers here.
         parser.addini(f"effactor_{name}", _HELP[name], default="")
     group.addoption(
@@ -101,26 +91,17 @@ def add_options(parser: pytest.Parser) -> None:
     )
 
 
-def check_configuration(config: pytest.Config) -> None:
-    """Read the settings of the configuration file, to refuse them at once if they are wrong.
-
-    Raises:
-        pytest.UsageError: If one of them is no such value.
-    """
-    for name in _READ:
-        _configured(config, name)
-
-
-def _configured(config: pytest.Config, name: str) -> Any:
-    text = str(config.getini(f"effactor_{name}"))
-    if not text:
-        return None
-    try:
-        return _READ[name](text)
-    except argparse.ArgumentTypeError as error:
-        raise pytest.UsageError(
-            f"effactor_{name} in the configuration of pytest: {error}"
-        ) from None
+def configured(config: pytest.Config) -> dict[str, Any]:
+    """Read the settings of the configuration file; raise `pytest.UsageError` if one is wrong."""
+    settings: dict[str, Any] = {}
+    for name, read in _READ.items():
+        try:
+            if text := str(config.getini(f"effactor_{name}")):
+                settings[name] = read(text)
+        except argparse.ArgumentTypeError as error:
+            where = f"effactor_{name} in the configuration of pytest"
+            raise pytest.UsageError(f"{where}: {error}") from None
+    return settings
 
 
 def marked(item: pytest.Item) -> dict[str, Any]:
@@ -164,14 +145,6 @@ def settings_of(item: pytest.Item, *, asked: bool) -> tuple[dict[str, Any], bool
     if not asked and TIME_LIMIT in item.stash:
         # The rest is for shrinking, or for the run on asyncio.
         settings["budget"] = item.stash[TIME_LIMIT] / 4
-    for name in _READ:
-        configured = _configured(item.config, name)
-        if configured is not None:
-            settings[name] = configured
-    settings |= mark
-    for name in _READ:
-        option = item.config.getoption(f"effactor_{name}")
-        if option is not None:
-            settings[name] = option
-    jobs_asked = item.config.getoption("effactor_jobs") is None and "jobs" in mark
-    return settings, jobs_asked
+    options = {name: item.config.getoption(f"effactor_{name}") for name in _READ}
+    given = {name: value for name, value in options.items() if value is not None}
+    return settings | configured(item.config) | mark | given, "jobs" in mark and "jobs" not in given

@@ -6,6 +6,8 @@ before a test needs it.
 
 from __future__ import annotations
 
+from collections import Counter
+from dataclasses import asdict
 from functools import partial
 from gc import get_referents
 from inspect import iscoroutinefunction, unwrap
@@ -14,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor_interpreters.testing import session_summary
-from effactor_interpreters.testing.options import TIME_LIMIT, add_options, check_configuration
+from effactor_interpreters.testing.options import TIME_LIMIT, add_options, configured
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.session_summary import Finding, collected, finding_of
 
@@ -39,7 +41,7 @@ def pytest_configure(config: pytest.Config) -> None:
         "test, or a test with the fixture sim, under many schedules; the arguments are those of "
         "effactor.interpreters.explore",
     )
-    check_configuration(config)
+    configured(config)  # to refuse wrong settings at once
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(Told(config), "effactor-told")
 
@@ -125,7 +127,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     with collected() as hits:
         result = yield
     if hits:
-        item.stash[_FINDING] = Finding(hits)
+        item.stash[_FINDING] = Finding(dict(hits))
     return result
 
 
@@ -137,7 +139,7 @@ def pytest_runtest_makereport(
     report = yield
     finding = item.stash.get(_FINDING, None) if call.when == "call" else None
     if finding is not None:
-        report.effactor_finding = finding.as_data()  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue]
+        report.effactor_finding = asdict(finding)  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue]
         if finding.story:
             report.sections.append(("effactor", finding.story))
     return report
@@ -152,9 +154,8 @@ class Told:
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
-        self._hits: dict[str, int] = {}
+        self._hits = Counter[str]()
         self._notes: list[str] = []
-        self._never: list[str] = []
         self._findings: dict[str, Finding] = {}  # by test: each subtest has a report of its own
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -167,8 +168,7 @@ class Told:
             self._findings[report.nodeid] = finding
         self._notes += finding.notes
         if report.passed:
-            for name, count in finding.hits.items():
-                self._hits[name] = self._hits.get(name, 0) + count
+            self._hits.update(finding.hits)
         self._keep(report, finding)
 
     def _keep(self, report: pytest.TestReport, finding: Finding) -> None:
@@ -189,12 +189,12 @@ class Told:
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Fail a session in which a `sometimes` was never true."""
         stopped = session.shouldstop or session.shouldfail
-        self._never = [] if stopped else [name for name, count in self._hits.items() if not count]
-        if self._never and session.exitstatus == pytest.ExitCode.OK:
+        never = [] if stopped else [name for name, count in self._hits.items() if not count]
+        if never and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
         reporter = self._config.pluginmanager.get_plugin("terminalreporter")
         if reporter is not None:
-            for name in self._never:
+            for name in never:
                 reporter.stats.setdefault("error", []).append(_never(name))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:

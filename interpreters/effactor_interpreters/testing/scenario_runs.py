@@ -50,9 +50,6 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
 
-_SUITE_WIDE: Final = frozenset({"sometimes", "reachable"})
-"""Properties that one test of the suite is to fulfil, and not each."""
-
 _NOWHERE: Final = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False)
 """Never closed: a handler of logging may keep it."""
 
@@ -91,12 +88,7 @@ class _Test:
             return
         has_passed = False
         with _quiet(item), nullcontext() if asked else _without_remains(item):
-            for entry in self._kept():
-                failure = self._again(entry)
-                if failure is not None:
-                    break
-            else:
-                failure = self._explore()
+            failure = next(filter(None, map(self._again, self._kept())), None) or self._explore()
             if not asked and failure is not None and isinstance(failure.error, NonDeterminism):
                 has_passed = True
                 finding.reason = "the test is not deterministic"
@@ -162,11 +154,9 @@ class _Test:
 
     def _explore(self) -> Failure | None:
         item, finding, settings = self._item, self._finding, self._settings
-        if settings.get("jobs", 1) != 1 and not self._jobs_asked:
-            why = self._alone()
-            if why:
-                finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
-                settings = dict[str, Any](settings, jobs=1)
+        if settings.get("jobs", 1) != 1 and not self._jobs_asked and (why := self._alone()):
+            finding.notes.append(f"{item.nodeid}: explored in one process: {why}")
+            settings = dict[str, Any](settings, jobs=1)
         progress = _progress(item, settings)
         try:
             verdict = explore(self._scenario, progress=progress, **settings)
@@ -188,10 +178,12 @@ class _Test:
                 f"they are not tested: {', '.join(never)}"
             )
         failure = verdict.failure
-        if failure is not None:
-            missed = failure.error
-            if not isinstance(missed, Violation) or missed.kind not in _SUITE_WIDE:
-                return failure
+        missed = None if failure is None else failure.error
+        # It is for one test of the suite to fulfil a `sometimes`, and not for each.
+        if failure is not None and not (
+            isinstance(missed, Violation) and missed.kind == "sometimes"
+        ):
+            return failure
         finding.hits, finding.out_of_reach = dict(verdict.hits), dict(verdict.out_of_reach)
         return None
 

@@ -14,7 +14,8 @@ import shutil
 import sys
 from contextlib import contextmanager, nullcontext
 from inspect import isasyncgenfunction, iscoroutinefunction
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 from _pytest.fixtures import resolve_fixture_function
@@ -23,7 +24,7 @@ from _pytest.unittest import TestCaseFunction
 from typing_extensions import override
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+    from collections.abc import Callable, Coroutine, Generator
     from pathlib import Path
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
@@ -49,15 +50,6 @@ def made_anew(item: Any) -> list[str]:
     ]
 
 
-def _make_shared(item: Any) -> None:
-    """Make the fixtures that all schedules share, as pytest would, outside of the simulation."""
-    anew = made_anew(item)
-    for name in item.fixturenames:
-        # This folder is emptied for each schedule instead, to have the same name always.
-        if name not in anew or name == "tmp_path":
-            item._request.getfixturevalue(name)
-
-
 def set_up(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
     """Set a test up that is to run in many schedules."""
     if reason := _needs_own_loop(item, asked=asked):
@@ -68,7 +60,11 @@ def set_up(item: pytest.Function, finding: Finding, *, asked: bool) -> None:
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
     vars(item).setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
-    _make_shared(item)
+    # What all schedules share is made as pytest would, outside of the simulation. The temporary
+    # folder is emptied for each schedule instead, to have the same name always.
+    anew = set(made_anew(item)) - {"tmp_path"}
+    for name in [name for name in item.fixturenames if name not in anew]:
+        item._request.getfixturevalue(name)  # pyright: ignore[reportPrivateUsage]
 
 
 def set_up_live(item: pytest.Function) -> None:
@@ -174,9 +170,21 @@ def _synchronous(function: Callable[..., Any], sim: Simulation) -> Callable[...,
     name = function.__name__
 
     def make_and_end(**arguments: Any) -> Generator[Any]:
-        generator = _Generator(function(**arguments))
-        yield sim.run_coroutine(generator.run(), name, generator.made)
-        sim.run_coroutine(generator.end(), f"end of {name}")
+        loop = asyncio.get_running_loop()
+        made, over, tasks = loop.create_future(), loop.create_future(), list[Any]()
+
+        async def run() -> None:  # in one task, as the cancel scopes of anyio demand
+            tasks.append(asyncio.current_task())
+            async for value in function(**arguments):
+                made.set_result(value)
+                await over
+
+        async def end() -> None:
+            over.set_result(None)
+            await tasks[0]
+
+        yield sim.run_coroutine(run(), name, made)
+        sim.run_coroutine(end(), f"end of {name}")
 
     def make(**arguments: Any) -> Any:
         return sim.run_coroutine(function(**arguments), name)
@@ -184,50 +192,15 @@ def _synchronous(function: Callable[..., Any], sim: Simulation) -> Callable[...,
     return make_and_end if isasyncgenfunction(function) else make
 
 
-class _Generator:
-    """Runs the generator of a fixture in one task, as the cancel scopes of anyio demand.
-
-    Attributes:
-        made: Gets what the generator yields.
-    """
-
-    def __init__(self, generator: AsyncGenerator[Any]) -> None:
-        loop = asyncio.get_running_loop()
-        self.made: asyncio.Future[Any] = loop.create_future()
-        self._over: asyncio.Future[None] = loop.create_future()
-        self._generator = generator
-        self._task: asyncio.Task[Any] | None = None
-
-    async def run(self) -> None:
-        self._task = asyncio.current_task()
-        async for value in self._generator:
-            self.made.set_result(value)
-            await self._over
-
-    async def end(self) -> None:
-        self._over.set_result(None)
-        assert self._task is not None
-        await self._task
-
-
-class _Runner:
-    """Has the place of the `asyncio.Runner` that the test case would make."""
-
-    def __init__(self, sim: Simulation) -> None:
-        self._sim = sim
-
-    def get_loop(self) -> asyncio.AbstractEventLoop:
-        return asyncio.get_running_loop()
-
-    def run(self, coroutine: Coroutine[Any, Any, Any], *, context: object = None) -> Any:
-        del context
-        return self._sim.run_coroutine(coroutine)
-
-
 def run_test_case(item: Any, sim: Simulation) -> None:
     """Run a test with its `asyncSetUp`, `asyncTearDown` and the like."""
     case = item.instance
-    vars(case)["_setupAsyncioRunner"] = lambda: setattr(case, "_asyncioRunner", _Runner(sim))
+
+    def run(coroutine: Coroutine[Any, Any, Any], **_context: object) -> Any:
+        return sim.run_coroutine(coroutine)
+
+    runner = SimpleNamespace(get_loop=asyncio.get_running_loop, run=run)  # for an `asyncio.Runner`
+    vars(case)["_setupAsyncioRunner"] = lambda: setattr(case, "_asyncioRunner", runner)
     vars(case)["_tearDownAsyncioRunner"] = lambda: None
     vars(case)["subTest"] = _no_subtest
     TestCaseFunction.runtest(item)
@@ -241,10 +214,7 @@ def _no_subtest(*_message: object, **_parameters: object) -> nullcontext[None]:
     return nullcontext()
 
 
-TestScenario: TypeAlias = "WithFixtures | Plain"
-
-
-def scenario_of(item: pytest.Function) -> TestScenario:
+def scenario_of(item: pytest.Function) -> WithFixtures | Plain:
     """Make the scenario of a test."""
     is_plain = "sim" in item.fixturenames or iscoroutinefunction(item.obj)  # else it runs a loop
     if isinstance(item, TestCaseFunction) or not (is_plain and set(made_anew(item)) <= {"sim"}):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -47,17 +47,11 @@ class Finding:
     detail: str = ""
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
 
-    def as_data(self) -> dict[str, Any]:
-        """Put it into what a report can carry from one process to another."""
-        return asdict(self)
-
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
     """Take a finding out of a report."""
-    entries: dict[str, Any] = {
-        key: [Entry(**each) for each in data[key]] for key in ("failed", "fixed")
-    }
-    return Finding(**{**data, **entries})
+    failed, fixed = ([Entry(**each) for each in data[key]] for key in ("failed", "fixed"))
+    return replace(Finding(**data), failed=failed, fixed=fixed)
 
 
 def counted(findings: Mapping[str, Finding], examples: int | None) -> Iterator[str]:
@@ -93,13 +87,13 @@ def out_of_reach(findings: Iterable[Finding]) -> Iterator[str]:
         )
 
 
-_counts: ContextVar[dict[str, int] | None] = ContextVar("effactor_hits", default=None)
+_counts: ContextVar[Counter[str] | None] = ContextVar("effactor_hits", default=None)
 
 
 @contextmanager
-def collected() -> Generator[dict[str, int]]:
+def collected() -> Generator[Counter[str]]:
     """Collect what is noted meanwhile."""
-    counts: dict[str, int] = {}
+    counts = Counter[str]()
     token = _counts.set(counts)
     try:
         yield counts
@@ -109,10 +103,8 @@ def collected() -> Generator[dict[str, int]]:
 
 def note(hits: Mapping[str, int]) -> None:
     """Add those of one run, if anybody collects them."""
-    counts = _counts.get()
-    if counts is not None:
-        for name, count in hits.items():
-            counts[name] = counts.get(name, 0) + count
+    if (counts := _counts.get()) is not None:
+        counts.update(hits)
 
 
 PATIENCE: Final = 3.0

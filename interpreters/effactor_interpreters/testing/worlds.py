@@ -10,13 +10,14 @@ import re
 from contextlib import contextmanager
 from math import fsum
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, overload
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, overload
 
 from hypothesis import control, note
 from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
+from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -26,6 +27,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 )
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
+from effactor_interpreters.simulation.exploration.search import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -34,12 +36,10 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
-from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.simulation.strategies.strategy import Priorities
 from effactor_interpreters.testing.session_summary import note as note_hits
 
 if TYPE_CHECKING:
-    import random
     from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
     from random import Random
 
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-A = TypeVar("A")
 
 MOST: Final = 2000
 """Numbers that a run draws; then it goes on in the default order. Hypothesis has no room for
@@ -80,49 +79,23 @@ class Numbers:
         return self._draw(limit)
 
 
-def _uniform(numbers: Numbers) -> Chooser:
-    """Draw each choice."""
-    return lambda _position, options: numbers.below(len(options))
-
-
-def _rarely(numbers: Numbers) -> Chooser:
-    """Take the default in seven choices of eight."""
-
-    def choose(_position: int, options: Sequence[Event]) -> int:
-        width = len(options)
-        return max(0, numbers.below(_RARE * width) - (_RARE - 1) * width)
-
-    return choose
-
-
-class _Drawn(Priorities):
-    """The priorities of the strategy `pos`, with numbers that Hypothesis draws."""
-
-    draws = False  # no faults beside what Hypothesis draws
-
-    def __init__(self, numbers: Numbers) -> None:
-        super().__init__("")
-        self._random = lambda: float(numbers.below(_PRIORITIES))
-
-
-_KINDS: Final[dict[str, Callable[[Numbers], Chooser]]] = {
-    "deviations": _rarely,
-    "pos": _Drawn,
-    "random": _uniform,
-}
-STRATEGIES: Final = ("portfolio", *_KINDS)
+STRATEGIES: Final = ("portfolio", "deviations", "pos", "random")
 """What `worlds(strategy=)` can be."""
 
 
 def chooser_of(strategy: str, numbers: Numbers) -> Chooser:
-    """Make what chooses the events of one run.
-
-    Args:
-        strategy: One of `STRATEGIES`; `portfolio` draws one of the others.
-    """
+    """Make what chooses the events of one run; `portfolio` draws one of the other strategies."""
     if strategy == "portfolio":
-        strategy = tuple(_KINDS)[numbers.below(len(_KINDS))]
-    inner = _KINDS[strategy](numbers)
+        strategy = STRATEGIES[1 + numbers.below(len(STRATEGIES) - 1)]
+    priorities = Priorities("")
+    priorities.uniform = lambda: numbers.below(_PRIORITIES) / _PRIORITIES
+
+    def inner(position: int, options: Sequence[Event]) -> int:
+        if strategy == "pos":
+            return priorities(position, options)
+        # With `deviations`, seven choices of eight are the default.
+        width, odds = len(options), _RARE if strategy == "deviations" else 1
+        return max(0, numbers.below(odds * width) - (odds - 1) * width)
 
     def choose(position: int, options: Sequence[Event]) -> int:
         """Seldom draw a fault, where one is offered, and else leave the choice to the strategy."""
@@ -141,6 +114,16 @@ _SEEDS: Final = 1 << 16
 _RUNS: Final = "effactor:runs"
 
 
+class _Settings(NamedTuple):
+    """How the schedules of a world are chosen: from *source*, or without one by its tokens."""
+
+    source: Random | None = None
+    strategy: str = "portfolio"
+    schedules: int = 1
+    max_steps: int = MAX_STEPS
+    conditions: Conditions = CALM
+
+
 class World:
     """A simulation whose schedule Hypothesis chooses.
 
@@ -153,39 +136,9 @@ class World:
 
     def __init__(self, *tokens: str) -> None:
         self._given = tokens
-        self._source: random.Random | None = None
-        self._strategy = "portfolio"
-        self._schedules = 1
-        self._max_steps = MAX_STEPS
-        self._conditions = CALM
+        self._settings = _Settings()
         self._ran: list[str] = []
         self._context: object = None
-
-    @classmethod
-    def drawn(
-        cls,
-        source: random.Random,
-        strategy: str,
-        schedules: int,
-        max_steps: int,
-        conditions: Conditions,
-    ) -> World:
-        """Create a world with random schedules, for `worlds()`.
-
-        Args:
-            source: Hypothesis' source of random choices.
-            strategy: How to choose the schedules.
-            schedules: Number of schedules for each run.
-            max_steps: Number of steps after which a run counts as a livelock.
-            conditions: The network and the faults.
-
-        Returns:
-            The world.
-        """
-        world = cls()
-        world._source, world._strategy, world._schedules = source, strategy, schedules
-        world._max_steps, world._conditions = max_steps, conditions
-        return world
 
     @property
     def tokens(self) -> tuple[str, ...]:
@@ -195,9 +148,9 @@ class World:
     # A scenario of any result may be one of a coroutine: the overloads overlap, and the
     # first wins.
     @overload
-    def run(self, scenario: Program[A, Any]) -> A: ...
-    @overload
-    def run(self, scenario: Callable[[Simulation], Coroutine[Any, Any, A]]) -> A: ...
+    def run(
+        self, scenario: Program[A, Any] | Callable[[Simulation], Coroutine[Any, Any, A]]
+    ) -> A: ...
     @overload
     def run(self, scenario: Callable[[], Coroutine[Any, Any, A]]) -> A: ...
     @overload
@@ -216,9 +169,11 @@ class World:
             The result. Exceptions are raised.
         """
         scenario = as_scenario("world.run", scenario)
+        source = self._settings.source
         with _outside_the_deadline():
-            run = self._next(scenario)
-        final = control.currently_in_test_context() and control.current_build_context().is_final
+            run = self._searched(scenario, Numbers(source)) if source else self._replayed(scenario)
+        note_hits(run.hits)
+        final = getattr(_build_context(), "is_final", False)
         if run.error is None:
             self._ran.append(run.token)
             if final:
@@ -227,7 +182,7 @@ class World:
         error = run.error
         if isinstance(error, StopTest | HypothesisException):
             raise error  # Hypothesis' own signals, such as that of `assume`
-        if final and self._source is not None:
+        if final and source is not None:
             run, *_ = self._trials(scenario).shrunk(run, run.seed)
             error = run.error or error
         self._ran.append(run.token)
@@ -252,47 +207,30 @@ class World:
 
         return self.run(run_all)
 
-    def _trials(self, scenario: Any) -> Trials:
-        return Trials(scenario, 0, self._max_steps, self._conditions)
+    def _trials(self, scenario: Any, seed: int = 0) -> Trials:
+        return Trials(scenario, seed, self._settings.max_steps, self._settings.conditions)
 
-    def _next(self, scenario: Any) -> Run[Any]:
-        if self._source is None:
-            inside = control.currently_in_test_context()
-            context = control.current_build_context() if inside else None
-            if context is not self._context:
-                # An example may be run again, and begins with the first token then.
-                self._context, self._ran = context, []
-            if len(self._ran) < len(self._given):
-                token = self._given[len(self._ran)]
-                run = replay(scenario, token, max_steps=self._max_steps)
-            else:
-                run = self._trials(scenario).repeated({}, 0)
-            note_hits(run.hits)
-            return run
-        numbers = Numbers(self._source)
-        seed = numbers.below(_SEEDS)
-        trials = self._trials(scenario)
+    def _replayed(self, scenario: Any) -> Run[Any]:
+        context = _build_context()
+        if context is not self._context:
+            # An example may be run again, and begins with the first token then.
+            self._context, self._ran = context, []
+        if len(self._ran) < len(self._given):
+            return replay(scenario, self._given[len(self._ran)])
+        return self._trials(scenario).repeated({}, 0)
+
+    def _searched(self, scenario: Any, numbers: Numbers) -> Run[Any]:
+        trials = self._trials(scenario, numbers.below(_SEEDS))
         with guarded():
-            return self._search(trials, chooser_of(self._strategy, numbers), seed)
-
-    def _search(self, trials: Trials, drawn: Chooser, seed: int) -> Run[Any]:
-        first = trials.once(drawn, seed)
-        note_hits(first.hits)
-        if first.error is not None or self._schedules == 1:
-            return first
-        # These draw nothing, so that smaller data fails too where its schedule would have to
-        # be another one: Hypothesis shrinks data well, but not two places at once.
-        plan = strategy_of("worlds", "portfolio", 0)
-        for _ in range(1, self._schedules):
-            if plan.done:
-                break
-            chooser, draw = plan.propose()
-            run = trials.once(chooser, seed + draw)
-            note_hits(run.hits)
-            if run.error is not None:
-                return run
-            plan.observe(run.recorded)
-        return first
+            first = trials.once(chooser_of(self._settings.strategy, numbers), 0)
+            if first.error is not None:
+                return first
+            # These draw nothing, so that smaller data fails too where its schedule would have to
+            # be another one: Hypothesis shrinks data well, but not two places at once.
+            plan = self._trials(scenario).plan("portfolio")
+            found = search(plan, trials, self._settings.schedules - 1)
+        note_hits(found.hits)
+        return found.failing or first
 
     def _story(self, scenario: Any, run: Run[Any]) -> str:
         failure = failure_of(run, scenario)
@@ -304,9 +242,13 @@ class World:
 
     @override
     def __repr__(self) -> str:
-        if self._source is None:
+        if self._settings.source is None:
             return f"World({', '.join(repr(token) for token in self._given)})"
         return "<World chosen by Hypothesis>"
+
+
+def _build_context() -> object:
+    return control.current_build_context() if control.currently_in_test_context() else None
 
 
 @contextmanager
@@ -316,8 +258,7 @@ def _outside_the_deadline() -> Generator[None]:
     A deadline of Hypothesis is for the test's own code; many schedules in virtual time, on a
     machine that may be busy, say nothing about it.
     """
-    inside = control.currently_in_test_context()
-    data = control.current_build_context().data if inside else None
+    data = getattr(_build_context(), "data", None)
     times: dict[str, float] = getattr(data, "draw_times", {})
     drawn, began = fsum(times.values()), perf_counter()
     try:
@@ -383,6 +324,8 @@ def worlds(
             # What has to be looked through for the patches is looked through now: Hypothesis has a
             # deadline for the test, in which the first example must not be slower than the others.
             source = draw(st.randoms(use_true_random=False))
-        return World.drawn(source, strategy, schedules, max_steps, conditions)
+        world = World()
+        world._settings = _Settings(source, strategy, schedules, max_steps, conditions)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        return world
 
     return drawn()

@@ -139,6 +139,11 @@ class Conditions:
         return replace(self, lossy=False, duplicating=False, faults=faults)
 
 
+def plural(count: int, noun: str) -> str:
+    """Write a number with its noun, as in `2 faults`."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
 def times(count: int) -> str:
     """Say how often something happened."""
     return "never" if not count else "once" if count == 1 else f"{count:,} times"

@@ -15,7 +15,9 @@ import re
 import zlib
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlias
+
+from typing_extensions import override
 
 from effactor.errors import NonDeterminism
 
@@ -91,10 +93,6 @@ class Tape:
         self.widths.append(1 + len(faults))
         return None if index == 0 else index - 1
 
-    def deviations(self) -> dict[int, int]:
-        """List the choices that are not the default."""
-        return {position: index for position, index in enumerate(self.choices) if index}
-
 
 def default(_position: int, _options: Sequence[Event]) -> int:
     """Choose the default everywhere."""
@@ -125,10 +123,12 @@ class Following:
     Args:
         strict: Whether a deviation that does not exist here is an error; else the
             last option is taken.
+        footprints: Where to record what the steps touch, or None.
     """
 
     deviations: dict[int, int]
     strict: bool
+    footprints: Footprints | None = None
 
     def __call__(self, position: int, options: Sequence[Event]) -> int:
         """Take what was recorded."""
@@ -285,16 +285,17 @@ class Retracing:
         self.left: dict[int, Deviation] = {each.position: each for each in script.deviations}
         self.forced: int = 0
         self.lost: int = 0
-        self._mode = mode
+        self.script: Script = script
+        self.mode: Mode = mode
 
     def __call__(self, position: int, options: Sequence[Event]) -> int:
         """Take what happened."""
-        if self._mode == "guided":
+        if self.mode == "guided":
             return self._by_identity(options)
         deviation = self.left.pop(position, None)
         if deviation is None:
             return 0
-        if self._mode == "strict":
+        if self.mode == "strict":
             self._check(deviation, options)
             return deviation.index
         if deviation.event:
@@ -328,3 +329,33 @@ class Retracing:
                 self.forced += 1
                 expected = f"another event as option {number} of choice {position}"
                 raise NonDeterminism(expected, event.describe())
+
+
+class Moment(NamedTuple):
+    """What could have happened next, before one step of a run.
+
+    Attributes:
+        position: Its number among the choices between events, if it is one.
+        options: The events.
+        taken: Index of the one that did happen.
+    """
+
+    position: int
+    options: tuple[Event, ...]
+    taken: int
+
+
+class Watching(Retracing):
+    """Follows a script, and tells a function of each step before it happens."""
+
+    sees_all: bool = True
+
+    def __init__(self, script: Script, mode: Mode, tell: Callable[[Moment], object]) -> None:
+        super().__init__(script, mode)
+        self._tell = tell
+
+    @override
+    def __call__(self, position: int, options: Sequence[Event]) -> int:
+        index = super().__call__(position, options) if len(options) > 1 else 0
+        self._tell(Moment(position, tuple(options), index))
+        return index

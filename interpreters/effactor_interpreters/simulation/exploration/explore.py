@@ -22,24 +22,15 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     TaskOrder,
     check_reduction,
+    plural,
     times,
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.timers import TIMEOUT
-from effactor_interpreters.simulation.exploration.processes import (
-    Work,
-    check_budget,
-    check_jobs,
-    share,
-)
+from effactor_interpreters.simulation.exploration.processes import Work, share
 from effactor_interpreters.simulation.exploration.search import search
-from effactor_interpreters.simulation.exploration.trials import (
-    Trials,
-    check_share,
-    contradiction,
-    watch,
-)
+from effactor_interpreters.simulation.exploration.trials import Trials, contradiction, watch
 from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of, page_of
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -48,7 +39,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
-from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -59,6 +49,7 @@ if TYPE_CHECKING:
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.recording import TimerName
+    from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 _NAMED: Final = 3
 """Timers that a verdict names."""
@@ -272,9 +263,9 @@ class Verdict:
             return self.failure.explain()
         if self.strategy == SWEEP:
             return f"crash sweep with {self.runs:,} runs (seed {self.seed}): no failure"
-        text = f"{self.distinct:,} schedule{'' if self.distinct == 1 else 's'}"
+        text = plural(self.distinct, "schedule")
         if self.strategy == "dpor":
-            text = f"{self.runs:,} schedule{'' if self.runs == 1 else 's'}"
+            text = plural(self.runs, "schedule")
         elif self.distinct != self.runs:
             text = f"{self.runs:,} runs of {text}"
         conditions = self.conditions.in_words(self.injected)
@@ -299,8 +290,7 @@ class Verdict:
             counts = [f"{name} {times(count)}" for name, count in self.allowed.items()]
             text += f"; allowed: {', '.join(counts)}"
         if self.bound is not None and not self.exhausted:
-            s = "" if self.bound == 1 else "s"
-            text += f"; tried all schedules with at most {self.bound} deviation{s}"
+            text += f"; tried all schedules with at most {plural(self.bound, 'deviation')}"
             text += " from the default order"
             text += " (a fault counts as a deviation)" if self.conditions.may_fail else ""
         if self.floors and not self.exhausted:
@@ -388,25 +378,20 @@ def explore(
     check_seed("explore", seed)
     check_count("explore", "schedules", schedules)
     check_count("explore", "max_steps", max_steps)
-    audited = check_share("explore", audit)
     given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
     conditions = given.checked("explore")
     check_reduction("explore", strategy, conditions)
-    plan = strategy_of("explore", strategy, seed, reduces=conditions.reduces)
-    check_jobs("explore", jobs, strategy, plan)
-    check_budget("explore", budget)
+    trials = Trials(scenario, seed, max_steps, conditions, audit)
+    plan = trials.plan(strategy)
+    _check_search(plan, strategy, jobs, budget, audit)
     expected = "a function of the number of runs and of steps"
     check_callable("explore", "progress", progress, expected, optional=True)
     deadline = None if budget is None else perf_counter() + budget
 
-    trials = Trials(scenario, seed, max_steps, conditions, audited)
     if jobs == 1:
-        found = search(
-            plan, trials.once, schedules, deadline=deadline, progress=progress, audit=trials.audited
-        )
+        found = search(plan, trials, schedules, deadline, progress=progress)
     else:
-        work = Work(trials, schedules, seed, strategy, budget)
-        found = share(work, jobs, progress)
+        found = share(Work(trials, schedules, strategy, budget), jobs, progress)
     failing = found.failing
     if found.failure is not None:
         number, draw, choices = found.failure
@@ -468,19 +453,37 @@ def explore(
         None if found.left_out else found.bound,
         len(found.seen),
         found.steps,
-        found.hits,
+        dict(found.hits),
         strategy,
         seed,
         # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
         {} if conditions.may_fail else found.floors,
-        found.unknown,
+        dict(found.unknown),
         conditions,
-        dict.fromkeys(conditions.kinds, 0) | found.injected,
+        dict.fromkeys(conditions.kinds, 0) | dict(found.injected),
         found.shared,
-        found.allowed,
+        dict(found.allowed),
         tuple(found.left_out),
         _out_of_reach(found.needed, max_delay),
     )
+
+
+def _check_search(plan: Strategy, strategy: str, jobs: int, budget: Any, audit: Any) -> None:
+    check_count("explore", "jobs", jobs)
+    if jobs > 1 and not plan.samples:
+        raise ValueError(
+            f'explore: jobs={jobs} needs a strategy that draws its schedules, such as "portfolio"; '
+            f"{strategy!r} derives each schedule from the previous one, so it needs jobs=1"
+        )
+    is_number = isinstance(budget, int | float) and not isinstance(budget, bool)
+    if budget is not None and not (is_number and budget > 0):
+        raise ValueError(
+            f"explore: budget must be a number of seconds above 0, or None, got {quoted(budget)}"
+        )
+    if not isinstance(audit, int | float) or not 0 <= audit <= 1:
+        raise ValueError(
+            f"explore: audit must be a share of the runs, from 0 to 1, got {quoted(audit)}"
+        )
 
 
 def _out_of_reach(needed: dict[TimerName, int], max_delay: float) -> dict[str, float]:

@@ -19,10 +19,8 @@ from threading import Thread
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import quoted
 from effactor_interpreters.simulation.exploration.search import Counted, Found, counted_of, search
-from effactor_interpreters.simulation.scenario.arguments import check_count, scenario_name
-from effactor_interpreters.simulation.strategies import strategy_of
+from effactor_interpreters.simulation.scenario.arguments import scenario_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -30,7 +28,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import Run
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 _BETWEEN_LOOKS: Final = 0.1
 """Seconds between two reports of progress."""
@@ -43,14 +40,12 @@ class Work:
     Attributes:
         trials: How each schedule is run.
         schedules: How many to try.
-        seed: The strategy's seed.
         strategy: The strategy's name.
         budget: Seconds after which no other run begins, or None.
     """
 
     trials: Trials
     schedules: int
-    seed: int
     strategy: str
     budget: float | None
 
@@ -66,7 +61,6 @@ class _Part:
         exhausted: Whether the strategy has no schedule left.
         bound: Deviations of which all schedules have been tried.
         floors: Least probability with which a bug would have been found, by its depth.
-        broken: Why the process could not load the scenario; empty if it could.
     """
 
     runs: dict[int, Counted] = field(default_factory=dict[int, Counted])
@@ -75,27 +69,6 @@ class _Part:
     exhausted: bool = False
     bound: int | None = None
     floors: dict[int, float] = field(default_factory=dict[int, float])
-    broken: str = ""
-
-
-def check_jobs(where: str, jobs: int, strategy: str, plan: Strategy) -> None:
-    """Check the number of processes, and whether the strategy can use several."""
-    check_count(where, "jobs", jobs)
-    if jobs > 1 and not plan.samples:
-        raise ValueError(
-            f'{where}: jobs={jobs} needs a strategy that draws its schedules, such as "portfolio"; '
-            f"{strategy!r} derives each schedule from the previous one, so it needs jobs=1"
-        )
-
-
-def check_budget(where: str, budget: object) -> None:
-    """Check a budget of seconds."""
-    if budget is None:
-        return
-    if isinstance(budget, bool) or not isinstance(budget, int | float) or not budget > 0:
-        raise ValueError(
-            f"{where}: budget must be a number of seconds above 0, or None, got {quoted(budget)}"
-        )
 
 
 def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) -> Found:
@@ -123,8 +96,8 @@ def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) 
             ready = wait(list(working), None if progress is None else _BETWEEN_LOOKS)
             for results in [each for each in working if each in ready]:
                 part: Any = results.recv()
-                if isinstance(part, BaseException):
-                    raise part
+                if isinstance(part, BaseException | str):
+                    raise _unsendable(work, jobs, part) if isinstance(part, str) else part
                 parts.append(part)
                 working.pop(results).join()
             if progress is not None:
@@ -138,9 +111,6 @@ def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) 
         for process in working.values():
             process.kill()
             process.join()
-    broken = next((part.broken for part in parts if part.broken), "")
-    if broken:
-        raise _unsendable(work, jobs, broken)
     return _merged(parts)
 
 
@@ -224,18 +194,15 @@ def _end_with_parent() -> None:
     os._exit(1)  # the parent has ended, so the results are not needed
 
 
-def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part:
+def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part | str:
+    """Run the share of one process; or say why it could not load the scenario."""
     part = _Part()
     try:
         work: Work = pickle.loads(packed)  # noqa: S301 - by the process that started this one
     except (Exception, SystemExit) as error:
-        part.broken = f"{type(error).__name__}: {error}"
-        return part
-    plan: Any = strategy_of(
-        "explore", work.strategy, work.seed, reduces=work.trials.conditions.reduces
-    )
-
-    last = 0
+        return f"{type(error).__name__}: {error}"
+    trials = work.trials
+    plan = trials.plan(work.strategy)
 
     def wanted(number: int) -> bool:
         if number > min(board[::3]):
@@ -243,8 +210,6 @@ def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part:
         return not plan.independent or number % jobs == mine
 
     def ran(number: int, run: Run[Any]) -> None:
-        nonlocal last
-        last = number
         part.drew = part.drew or run.recorded.drew
         part.runs[number] = counted_of(run)
         if number % jobs == mine:
@@ -253,21 +218,13 @@ def _part(packed: bytes, mine: int, jobs: int, board: Any) -> _Part:
 
     deadline = None if work.budget is None else perf_counter() + work.budget
     try:
-        found = search(
-            plan,
-            work.trials.once,
-            work.schedules,
-            deadline=deadline,
-            wanted=wanted,
-            ran=ran,
-            audit=work.trials.audited,
-        )
+        found = search(plan, trials, work.schedules, deadline, wanted=wanted, ran=ran)
     except _Beaten:
         return part
     part.exhausted, part.bound, part.floors = plan.exhausted, plan.bound, plan.floors()
     if found.failing is not None:
+        board[3 * mine] = last = max(part.runs)
         part.failure = (last, found.draw, found.failing.recorded.tape_deviations)
-        board[3 * mine] = last
     return part
 
 

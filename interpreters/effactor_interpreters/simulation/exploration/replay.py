@@ -10,20 +10,22 @@ fails or enough have passed: a failure must not count as fixed because of a wron
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import cache
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, overload
-
-from typing_extensions import TypeVar, override
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, overload
 
 from effactor._arguments import check_choice
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
+from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.script import (
     NAMES,
     Deviation,
+    Moment,
     RecordedFault,
     Retracing,
     Script,
+    Watching,
     identity,
     unnumbered,
 )
@@ -49,7 +51,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-A = TypeVar("A")
 
 RERUNS: Final = 100
 """Runs that finding the places may take, beside one for each deviation and fault."""
@@ -66,47 +67,6 @@ _SHIFTS: Final = (0, 1, -1, 2, -2, 3, -3)
 Item: TypeAlias = Deviation | RecordedFault
 Unlike: TypeAlias = tuple[int, int]
 """How many names differ, and by how much numbers do."""
-
-
-class Moment(NamedTuple):
-    """What could have happened next, before one step of a run.
-
-    Attributes:
-        position: Its number among the choices between events, if it is one.
-        options: The events.
-        taken: Index of the one that did happen.
-    """
-
-    position: int
-    options: tuple[Event, ...]
-    taken: int
-
-
-class Watching(Retracing):
-    """Follows a script, and records the options of each step.
-
-    Args:
-        lost: How many deviations and faults are not in it, because they had no place.
-
-    Attributes:
-        script: The script.
-        moments: One for each step.
-    """
-
-    sees_all: bool = True
-
-    def __init__(self, script: Script, lost: int) -> None:
-        super().__init__(script, "places")
-        self.script: Script = script
-        self.lost = lost
-        self.moments: list[Moment] = []
-
-    @override
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
-        """Take what happened."""
-        index = super().__call__(position, options) if len(options) > 1 else 0
-        self.moments.append(Moment(position, tuple(options), index))
-        return index
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,12 +88,11 @@ class _Guess:
     @property
     def script(self) -> Script:
         deviations = tuple(item for item in self.placed if isinstance(item, Deviation))
-        return Script(
-            deviations, tuple(item for item in self.placed if isinstance(item, RecordedFault))
-        )
+        faults = tuple(item for item in self.placed if isinstance(item, RecordedFault))
+        return Script(deviations, faults)
 
 
-def align(script: Script, run: Callable[[Watching], Run[Any]], *, failed: bool) -> Run[Any]:
+def align(script: Script, run: Callable[[Retracing], Run[Any]], *, failed: bool) -> Run[Any]:
     """Run a changed program by a script that was made with an earlier version.
 
     Returns:
@@ -149,10 +108,12 @@ def align(script: Script, run: Callable[[Watching], Run[Any]], *, failed: bool) 
         if not guesses:
             break
         doubts, _, _, guess = heappop(guesses)
-        chooser = Watching(guess.script, guess.lost)
+        moments: list[Moment] = []
+        chooser = Watching(guess.script, "places", moments.append)
+        chooser.lost = guess.lost
         done = run(chooser)
         if guess.next < len(items):
-            for rank, more in enumerate(_continued(guess, items[guess.next], chooser.moments)):
+            for rank, more in enumerate(_continued(guess, items[guess.next], moments)):
                 made += 1
                 heappush(guesses, (doubts + rank, -more.next, made, more))
             continue
@@ -171,14 +132,11 @@ def _in_order(item: Item) -> tuple[int, bool]:
     return item.at, isinstance(item, Deviation)
 
 
-def _continued(guess: _Guess, item: Item, moments: Sequence[Moment]) -> Iterator[_Guess]:
+def _continued(guess: _Guess, item: Item, moments: Sequence[Moment]) -> list[_Guess]:
     """List the places that an item may have, the likeliest first; or none at all."""
-    found = False
-    for placed, earliest in _places(item, moments, guess.earliest):
-        found = True
-        yield _Guess((*guess.placed, placed), guess.next + 1, earliest, guess.lost)
-    if not found:
-        yield _Guess(guess.placed, guess.next + 1, guess.earliest, guess.lost + 1)
+    places = _places(item, moments, guess.earliest)
+    found = [_Guess((*guess.placed, at), guess.next + 1, after, guess.lost) for at, after in places]
+    return found or [replace(guess, next=guess.next + 1, lost=guess.lost + 1)]
 
 
 def _places(item: Item, moments: Sequence[Moment], earliest: int) -> list[tuple[Item, int]]:
@@ -189,13 +147,10 @@ def _places(item: Item, moments: Sequence[Moment], earliest: int) -> list[tuple[
         numbers = [item.at + shift for shift in _SHIFTS if item.at + shift > 0]
         return [(replace(item, at=number), earliest) for number in numbers]
     search = _Search(moments, earliest)
-    found: list[tuple[Unlike, int, Item]]
     if isinstance(item, Deviation):
         found = list(search.choices(item))
-    elif item.message:
-        found = list(search.messages(item))
     else:
-        found = list(search.actors(item))
+        found = list(search.messages(item) if item.message else search.actors(item))
     found.sort(key=lambda each: (each[0], abs(each[1] - item.at)))
     after = int(isinstance(item, Deviation))  # the event that it chose is a step
     return [(placed, step + after) for _, step, placed in found[:_PLACES]]
@@ -207,7 +162,7 @@ class _Search:
     def __init__(self, moments: Sequence[Moment], earliest: int) -> None:
         self._moments = moments
         self._earliest = earliest
-        self._identities: dict[Event, int] = {}
+        self._identity = cache(identity)
         # A name that still exists was not changed: an event with another name is another event.
         self._known = {
             (shift, self._identity(event) >> shift & mask)
@@ -215,12 +170,6 @@ class _Search:
             for event in moment.options
             for shift, mask in NAMES
         }
-
-    def _identity(self, event: Event) -> int:
-        known = self._identities.get(event)
-        if known is None:
-            known = self._identities[event] = identity(event)
-        return known
 
     def _unlike(self, recorded: int, event: Event) -> Unlike | None:
         """Tell how much an event differs from one in a token; None if it is another one."""
@@ -351,26 +300,22 @@ def replay(
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
+    script = recording.script
     again = Setup(scenario, recording.seed, max_steps, recording.conditions).repeat
     with guarded():
-        run = again(recording.script, "strict")
+        run = again(Retracing(script, "strict"))
         misfit = _misfit(run, recording)
         if mode == "strict":
             if misfit is not None:
                 # A program that has not changed may still do something else each time.
-                flaw = difference(run, lambda: again(recording.script, "strict"))
+                flaw = difference(run, lambda: again(Retracing(script, "strict")))
                 cause, run.error = run.error, flaw or misfit
                 run.error.__cause__ = None if isinstance(cause, NonDeterminism) else cause
         elif misfit is not None or (recording.failed and run.error is None):
-            script = recording.script
             if len(script.deviations) + len(script.faults) > MOST:
-                aligned = again(script, "guided")
+                aligned = again(Retracing(script, "guided"))
             else:
-                aligned = align(
-                    script,
-                    lambda chooser: again(chooser.script, "places", chooser),
-                    failed=recording.failed,
-                )
+                aligned = align(script, again, failed=recording.failed)
             if misfit is not None or aligned.error is not None:
                 run = aligned
     return run

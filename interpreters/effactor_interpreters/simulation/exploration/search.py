@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import gc
+from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -15,7 +17,7 @@ from effactor_interpreters.simulation.strategies.dpor import Redundant
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from effactor_interpreters.simulation.choices.script import Chooser
+    from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.simulation.strategies.strategy import Strategy
 
@@ -57,10 +59,10 @@ class Found:
 
     runs: int = 0
     steps: int = 0
-    hits: dict[str, int] = field(default_factory=dict[str, int])
-    unknown: dict[str, int] = field(default_factory=dict[str, int])
-    injected: dict[str, int] = field(default_factory=dict[str, int])
-    allowed: dict[str, int] = field(default_factory=dict[str, int])
+    hits: Counter[str] = field(default_factory=Counter[str])
+    unknown: Counter[str] = field(default_factory=Counter[str])
+    injected: Counter[str] = field(default_factory=Counter[str])
+    allowed: Counter[str] = field(default_factory=Counter[str])
     left_out: dict[str, None] = field(default_factory=dict[str, None])
     needed: dict[TimerName, int] = field(default_factory=dict[TimerName, int])
     seen: set[int] = field(default_factory=set[int])
@@ -83,14 +85,10 @@ class Found:
         self.again = key in self.seen
         if key is not None:
             self.seen.add(key)
-        for name, count in hits.items():
-            self.hits[name] = self.hits.get(name, 0) + count
-        for name in unknown:
-            self.unknown[name] = self.unknown.get(name, 0) + 1
-        for kind, count in injected.items():
-            self.injected[kind] = self.injected.get(kind, 0) + count
-        for name, count in allowed.items():
-            self.allowed[name] = self.allowed.get(name, 0) + count
+        self.hits.update(hits)
+        self.unknown.update(unknown)
+        self.injected.update(injected)
+        self.allowed.update(allowed)
         self.left_out |= dict.fromkeys(left_out)
         for timer, delay in needed:
             self.needed[timer] = min(delay, self.needed.get(timer, delay))
@@ -106,32 +104,27 @@ class Found:
 
 def search(
     plan: Strategy,
-    once: Callable[[Chooser, int], Run[Any]],
+    trials: Trials,
     schedules: int,
-    *,
     deadline: float | None = None,
+    *,
     progress: Callable[[int, int], object] | None = None,
     wanted: Callable[[int], bool] | None = None,
     ran: Callable[[int, Run[Any]], object] | None = None,
-    audit: Callable[[int, Run[Any], int], BaseException | None] | None = None,
 ) -> Found:
     """Run what a strategy proposes, until a run fails or enough have passed.
 
     Args:
         wanted: Whether to run the schedule of this number, counted from 1, or to pass over
             it. None runs them all.
-        audit: Called with the number of each schedule that passed, the run and its draw; says
-            what is wrong with it after all.
     """
     found = Found()
-    number = 0
     with guarded(), without_gc():
-        while number < schedules and not plan.done:
+        for number in takewhile(lambda _: not plan.done, range(1, schedules + 1)):
             chooser, draw = plan.propose()
-            number += 1
             if wanted is not None and not wanted(number):
                 continue
-            run = once(chooser, draw)
+            run = trials.once(chooser, draw)
             plan.observe(run.recorded)
             found.drew = found.drew or run.recorded.drew
             found.add(counted_of(run))
@@ -139,8 +132,8 @@ def search(
                 ran(number, run)
             if progress is not None:
                 progress(found.runs, found.steps)
-            if audit is not None and run.error is None:
-                found.unstable = audit(number, run, draw)
+            if run.error is None:
+                found.unstable = trials.audited(number, run, draw)
             has_failed = run.error is not None and type(run.error) is not Redundant
             if has_failed or found.unstable is not None:
                 found.failing, found.draw = run, draw
@@ -150,9 +143,7 @@ def search(
             if deadline is not None and perf_counter() >= deadline:
                 break
     found.exhausted = plan.exhausted and not found.drew
-    found.bound = plan.bound
-    found.floors = plan.floors()
-    found.shared = plan.shared
+    found.bound, found.floors, found.shared = plan.bound, plan.floors(), plan.shared
     return found
 
 

@@ -12,10 +12,10 @@ import re
 import time
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import zip_longest
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
-
-from typing_extensions import override
 
 from effactor._quoting import class_of, quoted, repr_fields
 from effactor.errors import Livelock, NonDeterminism
@@ -23,9 +23,9 @@ from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
-from effactor_interpreters.simulation.choices.script import Following, Retracing
+from effactor_interpreters.simulation.choices.script import Following, Watching
 from effactor_interpreters.simulation.choices.token import decode
-from effactor_interpreters.simulation.events.events import Event, short
+from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.exploration.search import search, without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.choices.script import Chooser, Script
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 
 Watched: TypeAlias = "tuple[Run[Any], Sequence[Mapping[str, str]]]"
@@ -49,32 +50,6 @@ Watched: TypeAlias = "tuple[Run[Any], Sequence[Mapping[str, str]]]"
 
 _BRIEFLY: Final = 200  # schedules
 _WIDTH: Final = 60  # of a value, in characters
-
-
-class _Looking(Retracing):
-    """Follows a script, and looks at actors before each step."""
-
-    sees_all = True
-
-    def __init__(self, script: Script, paths: Iterable[str]) -> None:
-        super().__init__(script, "strict")
-        self.states: list[dict[str, str]] = []  # after each record
-        self._paths = sorted(paths)
-        self._cells: dict[str, Cell] = {}
-
-    @override
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
-        world = latest_world()
-        assert world is not None
-        found = ((path, world.cell_at(path)) for path in self._paths)
-        self._cells |= {path: cell for path, cell in found if cell is not None}
-        self.look(len(world.records))
-        return super().__call__(position, options) if len(options) > 1 else 0
-
-    def look(self, records: int) -> None:
-        """Note the state that the latest of so many records have led to."""
-        state = dict(pair for path in self._cells for pair in _state(path, self._cells[path].actor))
-        self.states += [state] * (records - len(self.states))
 
 
 def _state(path: str, actor: Any) -> Iterator[tuple[str, str]]:
@@ -92,12 +67,24 @@ def _state(path: str, actor: Any) -> Iterator[tuple[str, str]]:
 def watch(program: Any, token: str, paths: Iterable[str]) -> Watched:
     """Run a schedule again, and look at the state of actors."""
     recording = decode(token, None)
-    chooser = _Looking(recording.script, paths)
+    states: list[dict[str, str]] = []  # after each record
+    cells: dict[str, Cell] = {}
+
+    def look(records: int) -> None:
+        state = dict(pair for path, cell in cells.items() for pair in _state(path, cell.actor))
+        states.extend([state] * (records - len(states)))
+
+    def before_step(_: object) -> None:
+        world = latest_world()
+        assert world is not None
+        cells.update({path: cell for path in sorted(paths) if (cell := world.cell_at(path))})
+        look(len(world.records))
+
     setup = Setup(program, recording.seed, MAX_STEPS, recording.conditions)
     with guarded():
-        run = setup.repeat(recording.script, "strict", chooser)
-    chooser.look(len(run.trace))
-    return run, chooser.states
+        run = setup.repeat(Watching(recording.script, "strict", before_step))
+    look(len(run.trace))
+    return run, states
 
 
 _NEARBY: Final = 100  # records in which a changed order shows
@@ -131,31 +118,6 @@ KEPT: Final = (
 )
 
 
-def is_due(share: float, number: int) -> bool:
-    """Tell whether a run is to be audited: the first one is, and then an even share of all.
-
-    Args:
-        share: From 0, which is none at all, to 1.
-        number: The run's number, from 1.
-    """
-    if not share:
-        return False
-    return number == 1 or int(number * share) > int((number - 1) * share)
-
-
-def check_share(where: str, share: Any) -> float:
-    """Check a share of runs.
-
-    Returns:
-        The share; for True and False, all and none.
-    """
-    if not isinstance(share, int | float) or not 0 <= share <= 1:
-        raise ValueError(
-            f"{where}: audit must be a share of the runs, from 0 to 1, got {quoted(share)}"
-        )
-    return float(share)
-
-
 def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism | None:
     """Run a schedule again and compare.
 
@@ -172,13 +134,10 @@ def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism
 
 def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
     one, two = first.trace.records, second.trace.records
-    for index, (a, b) in enumerate(zip(one, two, strict=False)):
-        if _text(a) != _text(b):
+    for index, (a, b) in enumerate(zip_longest(map(_text, one), map(_text, two))):
+        if a != b:
             return _different(one[index:], two[index:])
-    if len(one) != len(two):
-        shorter = min(len(one), len(two))
-        return _different(one[shorter:], two[shorter:])
-    ends = _end(first), _end(second)
+    ends = [run.value if run.error is None else run.error for run in (first, second)]
     texts = canonical(ends[0]), canonical(ends[1])
     if texts[0] != texts[1]:
         return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
@@ -201,42 +160,28 @@ def contradiction(failing: Run[Any]) -> NonDeterminism:
     return found.with_traceback(None if error is None else error.__traceback__)
 
 
-def _end(run: Run[Any]) -> Any:
-    return run.value if run.error is None else run.error
-
-
 def _text(record: TraceRecord) -> tuple[Any, ...]:
     return (record.kind, record.source, record.target, record.time, canonical(record.subject))
 
 
 def _different(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> NonDeterminism:
     """Make the error for two traces, from their first records that differ on."""
-    a, b = (one[0] if one else None), (two[0] if two else None)
-    either = a or b
-    assert either is not None
-    where = f"step {either.step}"
-    if _same_multiset(one, two):
-        return NonDeterminism(_worded(a), _worded(b), where, ORDER)
     likely = KEPT
-    if a is not None and b is not None and (a.kind, a.source) == (b.kind, b.source):
-        likely = _likely(canonical(a.subject), canonical(b.subject))
-    return NonDeterminism(_worded(a), _worded(b), where, likely)
-
-
-def _worded(record: TraceRecord | None) -> str:
-    return "the end" if record is None else f"{record.source}: {sentence(record)}"
+    if _same_multiset(one, two):
+        likely = ORDER
+    elif one and two and (one[0].kind, one[0].source) == (two[0].kind, two[0].source):
+        likely = _likely(canonical(one[0].subject), canonical(two[0].subject))
+    a, b = (f"{rest[0].source}: {sentence(rest[0])}" if rest else "the end" for rest in (one, two))
+    return NonDeterminism(a, b, f"step {(one or two)[0].step}", likely)
 
 
 def _same_multiset(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> bool:
     """Tell whether the same things happen soon, in another order."""
     surplus: Counter[tuple[str, ...]] = Counter()  # of the first trace; below 0: of the second
     for a, b in zip(one[:_NEARBY], two[:_NEARBY], strict=False):
-        for record, change in ((a, 1), (b, -1)):
-            what = _unnumbered(record)
-            surplus[what] += change
-            if not surplus[what]:
-                del surplus[what]
-        if not surplus:
+        surplus[_unnumbered(a)] += 1
+        surplus[_unnumbered(b)] -= 1
+        if not any(surplus.values()):
             return True
     return False
 
@@ -259,23 +204,16 @@ def _likely(one: str, two: str) -> str:
     a, b = _WORDS.findall(one), _WORDS.findall(two)
     if a != b and sorted(a) == sorted(b):
         return ORDER
-    numbers = [_real(word) for word in {*a} ^ {*b} if _NUMBER.fullmatch(word)]
+    numbers = [float(word) for word in {*a} ^ {*b} if _NUMBER.fullmatch(word)]
     this_year = time.gmtime().tm_year
     years = [int(year) for text in (one, two) for year in _TIME_OF_DAY.findall(text)]
     if any(abs(year - this_year) <= 1 for year in years) or any(map(_is_clock, numbers)):
         return CLOCK
     if _CHANCE.search(one) and _CHANCE.search(two):
         return CHANCE
-    if any(number >= _ADDRESS and number == int(number) for number in numbers):
+    if any(number >= _ADDRESS and number.is_integer() for number in numbers):
         return ADDRESS
     return KEPT
-
-
-def _real(word: str) -> float:
-    try:
-        return float(word)
-    except OverflowError:
-        return 0.0
 
 
 def _is_clock(number: float) -> bool:
@@ -284,7 +222,7 @@ def _is_clock(number: float) -> bool:
     near = (abs(number / unit - clocks[0]) < _DAY for unit in _UNITS)
     # These count from an unknown moment, so only a very close number is taken for their time.
     since = (abs(number / unit - c) < 60 for unit in (1, 10**9) for c in clocks[1:])  # noqa: PLR2004
-    return any(near) or (number != int(number) and any(since)) or (number > _ADDRESS and any(since))
+    return any(near) or ((not number.is_integer() or number > _ADDRESS) and any(since))
 
 
 @dataclass(frozen=True, slots=True)
@@ -306,6 +244,10 @@ class Trials:
     conditions: Conditions = CALM
     share: float = 0.0
     horizon: list[int] = field(default_factory=list[int])
+
+    def plan(self, strategy: str) -> Strategy:
+        """Make a strategy by its name."""
+        return strategy_of("explore", strategy, self.seed, reduces=self.conditions.reduces)
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
         """Run one schedule, within `guarded()`."""
@@ -330,8 +272,7 @@ class Trials:
 
     def found_again(self, failing: Run[Any], deadline: float | None) -> tuple[Run[Any], int] | None:
         """Search briefly for the failure of a run with other conditions; return a run and draw."""
-        plan = strategy_of("explore", "portfolio", self.seed, reduces=self.conditions.reduces)
-        found = search(plan, self.once, _BRIEFLY, deadline=deadline)
+        found = search(self.plan("portfolio"), replace(self, share=0), _BRIEFLY, deadline)
         if found.failing is None or not same_finding(found.failing.error, failing.error):
             return None
         return found.failing, found.draw
@@ -350,7 +291,9 @@ class Trials:
         Returns:
             What was different; None if nothing was.
         """
-        return self.difference(run, draw) if is_due(self.share, number) else None
+        share = self.share  # the first run is, and then an even share of all
+        is_due = share and (number == 1 or int(number * share) > int((number - 1) * share))
+        return self.difference(run, draw) if is_due else None
 
     def difference(self, run: Run[Any], draw: int) -> NonDeterminism | None:
         """Run a schedule a second time.
@@ -387,15 +330,14 @@ class Trials:
             return run
 
         with guarded(), without_gc():
-            best, reruns = shrink(
-                failing, again, lambda chooser: self.once(chooser, draw), steer, deadline=deadline
-            )
+            once = partial(self.once, draw=draw)
+            best, reruns = shrink(failing, again, once, steer, deadline=deadline)
             flaw = self.difference(best, draw) if self.share else None
             if flaw is not None and best.error is not None:
                 best.error.add_note(f"Some runs of this schedule do not fail like this: {flaw}")
 
-            def watched(scenario: Any, chooser: Chooser) -> Run[Any]:
-                return self._as_it_was(best, draw, scenario, chooser)
+            watched = partial(self._as_it_was, best, draw)
+            rerun = partial(watched, self.scenario)
 
             needed = relevant(best, self.scenario, watched)
             if best.recorded.script.faults:
@@ -404,13 +346,11 @@ class Trials:
 
             def neighbour(deviations: dict[int, int], script: Script) -> Run[Any]:
                 chooser = Following(deviations, strict=False)
-                if best.recorded.repeats:
-                    return steer(chooser, script)
-                return watched(self.scenario, chooser)
+                return steer(chooser, script) if best.recorded.repeats else rerun(chooser)
 
             passing = contrast(best, neighbour, deadline=deadline)
             conflict = ""
             in_time = deadline is None or perf_counter() < deadline
             if in_time and not isinstance(best.error, Livelock):  # whose runs are long
-                conflict = conflict_of(best, lambda chooser: watched(self.scenario, chooser))
+                conflict = conflict_of(best, rerun)
         return best, reruns, needed, passing, conflict

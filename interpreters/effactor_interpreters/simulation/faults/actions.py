@@ -255,9 +255,8 @@ class Crashes:
             self.cut_midway.append(cell)
         world.note("crash", path, path, None)
         family = _family(cell)
-        if world.footprints is not None:
-            for each in family:
-                world.footprints.write(process(each.front.ref.path))
+        for each in family:
+            world.used(process(each.front.ref.path))
         in_hand = [envelope for each in family for envelope in _in_hand(each)]
         links = [getattr(each.actor, "__effactor_link__", None) for each in family]
         self.parked += crash(cell)

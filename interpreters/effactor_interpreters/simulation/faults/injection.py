@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from itertools import product
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import NonDeterminism
@@ -297,15 +296,16 @@ class FaultInjector:
                     yield self._offer(kind, path)
 
     def _of_messages(self, messages: Sequence[Event]) -> Iterator[FaultEvent]:
-        for kind, event in product(filter(self._may, _OF_MESSAGES), messages):
-            if not (self._hits(kind, event.target) or self._hits(kind, event.source)):
-                continue
-            if kind == "duplicate" and (event.key in self.copies or not has_room(event)):
-                continue
-            if kind == "reorder" and next_in_line(event) is None:
-                continue
-            if self._is_new((kind, event.key), True):  # noqa: FBT003 - a mark
-                yield self._offer(kind, event.target, about=event)
+        for kind in _OF_MESSAGES:
+            for event in messages if self._may(kind) else ():
+                if not (self._hits(kind, event.target) or self._hits(kind, event.source)):
+                    continue
+                if kind == "duplicate" and (event.key in self.copies or not has_room(event)):
+                    continue
+                if kind == "reorder" and next_in_line(event) is None:
+                    continue
+                if self._is_new((kind, event.key), True):  # noqa: FBT003 - a mark
+                    yield self._offer(kind, event.target, about=event)
 
     def _partitions(self, messages: Sequence[Event]) -> Iterator[FaultEvent]:
         ends = dict.fromkeys(path for event in messages for path in (event.source, event.target))

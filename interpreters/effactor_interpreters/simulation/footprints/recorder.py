@@ -71,12 +71,13 @@ class Footprints:
         steps: What happened, in order.
         ended: The programs that have ended.
         beats: Whether a timer was set because of another, as those of a heartbeat are.
+        is_judging: Whether what is looked at now is looked at by a property.
         is_partial: Whether the scenario did something that is not recorded here.
         missed: What could have happened and never did, each with the number of steps before
             it became impossible, or before the end.
     """
 
-    _world: SimulatedWorld  # from `attach` on, which the world calls when it is made
+    world: SimulatedWorld  # the world sets this when it is made
 
     def __init__(self, surveyed: frozenset[Object] = frozenset()) -> None:
         self.surveyed: frozenset[Object] = surveyed
@@ -100,20 +101,16 @@ class Footprints:
         self._unanswered: list[Returning] = []  # given up when the current step would answer
         self._in_line: list[tuple[Fiber, object, Object]] = []  # for what, and where
         self._segment = 0
-        self._judging = False
+        self.is_judging: bool = False
         self._judges_by_part = False  # whether `reads=` says what is judged
         self._owned: dict[int, tuple[Any, str]] = {}  # by address: objects, and an actor's path
 
-    def attach(self, world: SimulatedWorld) -> None:
-        """Begin to watch a world."""
-        self._world = world
-
     def detach(self) -> None:
         """Watch no longer: what happens from now on is not recorded."""
-        if self._world.footprints is self:
+        if self.world.footprints is self:
             self.complete()
             self._current = Footprint()
-            self._world.footprints = None
+            self.world.footprints = None
 
     # ------------------------------------------------------------ steps
 
@@ -152,7 +149,7 @@ class Footprints:
         self._watch_system()
         footprint = self._current
         for _, path in sorted(found for found in footprint.writes if found[0] == "process"):
-            cell = self._world.cell_at(path)
+            cell = self.world.cell_at(path)
             self._follow(cell)
             self._look_at_pool(path, cell)
             if cell is None or cell.closed:
@@ -162,13 +159,13 @@ class Footprints:
         for shared in self._ordered:
             if shared[0] == SHARED and not footprint.writes.isdisjoint(map(process, shared[2:])):
                 footprint.writes.add(shared)
-        for system in self._world.systems:
+        for system in self.world.systems:
             for run in system.runs:
                 program = process(run.path)
                 if run.fiber.outcome is not None and program not in self.ended:
                     footprint.ends.add(program)
                     self.ended.add(program)
-        pending = {event.key: event for event in self._world.pending()}
+        pending = {event.key: event for event in self.world.pending()}
         here = len(self.steps) - 1
         if DEAD_LETTERS in self._ordered:
             for key, event in pending.items():
@@ -220,7 +217,7 @@ class Footprints:
     def _look_at_pool(self, path: str, cell: Cell | None) -> None:
         """Notice that a worker began or ended: its pool hands out the next message by that."""
         pool = path.rpartition("/")[0]
-        front = self._world.cell_at(pool) if pool else None
+        front = self.world.cell_at(pool) if pool else None
         if front is None or type(front.leads) is not PoolRouter:
             return
         busy = self._busy_workers
@@ -237,7 +234,7 @@ class Footprints:
         if not self.steps or self.steps[-1].was_idle:
             return ""
         target = self.steps[-1].target
-        cell = self._world.cell_at(target)
+        cell = self.world.cell_at(target)
         return target if cell is not None and cell.state == IDLE else ""
 
     def _miss(self, event: Event) -> None:
@@ -262,14 +259,14 @@ class Footprints:
         target, cause = _target(event), self._causes.get(event.key, -1)
         footprint = Footprint((process(target), ("event", event.key)))  # whatever comes of it
         if type(event) is Firing:
-            footprint.sets_clock = event.timer.when >= self._world.nanoseconds
+            footprint.sets_clock = event.timer.when >= self.world.nanoseconds
             if not footprint.sets_clock:  # it comes late, and finds the time that it is
                 footprint.reads.add(CLOCK)
         elif isinstance(event, Taking):
             footprint.takes(event.cell)
-        if self._world.conditions.max_delay < math.inf:
+        if self.world.conditions.max_delay < math.inf:
             (footprint.writes if type(event) is Firing else footprint.reads).add(QUIET)
-        cell = self._world.cell_at(target)
+        cell = self.world.cell_at(target)
         obstacles = self._obstacles(event, footprint, cause)
         step = Step(event.key, target, footprint, cause, segment, obstacles, enabled)
         step.since = self._since.get(event.key, segment)
@@ -281,7 +278,7 @@ class Footprints:
         if type(event) is not Firing:
             return (process(_target(event)),)
         # It waits for timers with earlier deadlines, until they fire or are cancelled.
-        beats = self._world.conditions.max_delay > 0
+        beats = self.world.conditions.max_delay > 0
         found: list[Object] = [
             ("event", key)
             for key, timer in self._timers.items()
@@ -335,12 +332,12 @@ class Footprints:
 
     def read(self, touched: Object) -> None:
         """Learn that what happens depends on something."""
-        if not self._judging and not (touched is CLOCK and self._current.sets_clock):
+        if not self.is_judging and not (touched is CLOCK and self._current.sets_clock):
             self._current.reads.add(touched)
 
     def write(self, touched: Object) -> None:
         """Learn that something may have changed."""
-        if not self._judging:
+        if not self.is_judging:
             self._current.writes.add(touched)
 
     def sent(self, cell: Cell, message: Any) -> None:
@@ -358,9 +355,9 @@ class Footprints:
 
     def look(self, what: Object) -> None:
         """Learn that somebody looks at that."""
-        if not self._judging or self._judges_by_part:
+        if not self.is_judging or self._judges_by_part:
             self.surveyed |= {what}
-        if not self._judging:
+        if not self.is_judging:
             self._current.reads.add(what)
             self._current.writes.add(LOOK)
 
@@ -386,29 +383,25 @@ class Footprints:
     def called(self, callback: Callback) -> None:
         """Note that a callback of the event loop runs, in the context of its creator."""
         owner = getattr(callback.function, "__self__", None)
-        if owner is not self._world and not isinstance(owner, Scheduler):
+        if owner is not self.world and not isinstance(owner, Scheduler):
             # It acts itself: the world and schedulers only let others run.
             self._current.writes.add(process(callback.get_context().get(on_behalf_of, SCENARIO)))
 
     def judge(self, name: str, reads: Sequence[str]) -> None:
-        """Learn which actors a property is about that is looked at after each step.
+        """Learn that a property of each step is looked at now, and which actors it is about.
 
         Args:
             reads: Paths of the actors; empty if they were not said.
         """
-        self._judges_by_part = bool(reads)
+        self.is_judging, self._judges_by_part = True, bool(reads)
         written = self._current.writes
         # It may look at the lists of the whole system, too.
         if not reads or not written.isdisjoint((*map(process, reads), *self._ordered)):
             written.add(("always", name))
 
-    def begin_judging(self) -> None:
-        """Learn that what is looked at now is looked at by a property."""
-        self._judging = True
-
     def end_judging(self) -> None:
         """Learn that properties have been looked at."""
-        self._judging = self._judges_by_part = False
+        self.is_judging = self._judges_by_part = False
 
     def _follow(self, cell: Cell | None) -> None:
         """Record who waits for whom: the check for a circle of asks reads that."""
@@ -424,7 +417,7 @@ class Footprints:
     def _watch_system(self) -> None:
         current = self._current
         current.reads.add(SYSTEM)
-        if self._world.is_ending:
+        if self.world.is_ending:
             current.writes.add(SYSTEM)
-        if any(system.observed for system in self._world.systems):
+        if any(system.observed for system in self.world.systems):
             current.writes.add(EVENTS)

@@ -208,7 +208,6 @@ def _text(frame: FrameType, node: ast.expr) -> str:
 _MOST: Final = 5000  # accesses: to trace them takes 0.1 s
 
 _SIMULATOR: Final = __file__.rpartition("reports")[0]  # the folder `simulation`
-_is_users = cache(is_users)
 _SENDS: Final = InFlight.send.__code__
 _ARRIVES: Final = (Delivery.happen.__code__, Taking.happen.__code__)
 
@@ -311,7 +310,7 @@ class Accesses:
                 self._asked[event.key] = self._asking(frame, short(world.sender()))
         elif code in _ARRIVES:
             self._arrival = world.steps, frame.f_locals["self"]
-        if not _is_users(code.co_filename):
+        if not is_users(code.co_filename):
             return None
         if isinstance(getattr(frame.f_trace, "__self__", None), _Traced):
             return frame.f_trace  # a coroutine goes on

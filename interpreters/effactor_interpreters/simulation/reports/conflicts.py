@@ -20,7 +20,6 @@ from effactor_interpreters.simulation.reports.explain import place
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor_interpreters.simulation.events.events import Event
     from effactor_interpreters.simulation.scenario.run import Run
 
 _RUNS: Final = 20  # at random
@@ -68,9 +67,14 @@ def conflict_of(failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]) -> str:
         places = accesses.by_place() if accesses.is_complete else []
         return run, [each for used in places for each in _conflicts(used, used_by, raisers)]
 
+    def leaving(choices: int, number: int) -> Chooser:
+        """Follow the run for so many choices, and draw the others."""
+        draw = UniformRandom(f"conflicts:{number}")
+        return lambda position, options: (follow if position < choices else draw)(position, options)
+
     def may_pass(choices: int) -> bool:
         """Tell whether the run could have passed after so many of its choices."""
-        return any(rerun(_Leaving(follow, choices, number)).ok for number in range(_RUNS))
+        return any(rerun(leaving(choices, number)).ok for number in range(_RUNS))
 
     def decides(conflict: _Conflict) -> bool:
         return may_pass(conflict.begins) and not may_pass(conflict.is_there)
@@ -92,22 +96,10 @@ def conflict_of(failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]) -> str:
         likely = found  # a property says nothing of where it looks
     causes = {each.place: each.sentence for each in filter(decides, likely[:_MOST])}
     for number in range(_RUNS if causes and not raised else 0):
-        run, others = traced(_Leaving(follow, 0, number))
+        run, others = traced(leaving(0, number))
         for each in others if run.ok else ():
             causes.pop(each.place, None)  # it does no harm
     return next(iter(causes.values()), "")
-
-
-class _Leaving:
-    """Follows a run for so many choices, and draws the others."""
-
-    def __init__(self, follow: Chooser, choices: int, number: int) -> None:
-        self._follow = follow
-        self._choices = choices
-        self._draw = UniformRandom(f"conflicts:{number}")
-
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
-        return (self._follow if position < self._choices else self._draw)(position, options)
 
 
 def _conflicts(used: Sequence[Access], used_by: str, raisers: set[int]) -> Iterator[_Conflict]:

@@ -14,11 +14,10 @@ from copy import copy
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
-from typing_extensions import override
-
 from effactor.errors import Deadlock
-from effactor.traces._record import TraceRecord, brief, sentence
+from effactor.traces._record import TraceRecord, brief
 from effactor.traces._trace import Trace
+from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.timers import ending
 
@@ -54,11 +53,6 @@ class Again:
     length: int
     times: int
     is_equal: bool
-
-    @property
-    def records(self) -> int:
-        """How many records are left out."""
-        return self.length * self.times
 
     def remark(self) -> str:
         """Say it as other remarks do: `<- the last 4 events repeated 96 times`."""
@@ -99,41 +93,32 @@ def _clock(records: Sequence[TraceRecord]) -> dict[int, str]:
 
 def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
     """Fold rounds that are equal but for their times; in a long trace also those that are alike."""
-    looks = [
-        r.step if r.step in marked else (r.kind, r.source, r.target, brief(r.subject))
-        for r in records
-    ]
-    folded = _folded(records, looks, _FEWEST, is_equal=True)
+    folded = _folded(records, marked, is_equal=True)
     if len(folded.records) <= _MANY:
         return folded
-    kept = {*marked, *folded.again}
-    looks = [
-        r.step if r.step in kept else (r.kind, r.source, r.target, type(r.subject).__name__)
-        for r in folded.records
-    ]
-    alike = _folded(folded.records, looks, _FEWEST_ALIKE, is_equal=False)
+    alike = _folded(folded.records, {*marked, *folded.again}, is_equal=False)
     return Folded(alike.records, folded.again | alike.again)
 
 
-def _folded(
-    records: Sequence[TraceRecord], looks: Sequence[object], fewest: int, *, is_equal: bool
-) -> Folded:
+def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: bool) -> Folded:
     numbers: dict[object, int] = {}
-    known = [numbers.setdefault(look, len(numbers)) for look in looks]
+    known: list[int] = []
+    for r in records:
+        what = brief(r.subject) if is_equal else type(r.subject).__name__
+        look = r.step if r.step in kept else (r.kind, r.source, r.target, what)
+        known.append(numbers.setdefault(look, len(numbers)))
     folded = Folded()
     at = 0
     while at < len(known):
-        length, rounds = _rounds(known, at, fewest)
-        if not is_equal and rounds > 1:
-            rounds -= 1  # the latest values may be what the failure is about
+        length, rounds = _rounds(known, at, _FEWEST if is_equal else _FEWEST_ALIKE)
         folded.records.extend(records[at : at + length])
+        end = at + length * rounds
         if rounds > 1:
-            again = Again(length, rounds - 1, is_equal)
+            again = Again(length, rounds - (1 if is_equal else 2), is_equal)
             folded.again[records[at + length - 1].step] = again
-        at += length * rounds
-        if not is_equal and rounds > 1:
-            folded.records.extend(records[at : at + length])
-            at += length
+            if not is_equal:  # the latest values may be what the failure is about
+                folded.records.extend(records[end - length : end])
+        at = end
     return folded
 
 
@@ -153,36 +138,23 @@ def _rounds(looks: Sequence[int], at: int, fewest: int) -> tuple[int, int]:
 _WAITS: Final = re.compile(r"/[^/ ]+(/\S+) waits for /[^/ ]+(/\S+) \((\w+)\)")
 
 
-class _Words:
+class _Words(str):
     """Stands for a message in a diagram, with words of its own."""
 
-    def __init__(self, text: str) -> None:
-        self._text = text
-
-    @override
-    def __repr__(self) -> str:
-        return self._text
+    __slots__ = ()
+    __repr__ = str.__str__
 
 
-def with_untraced(
-    drawn: Sequence[TraceRecord],
-    dead_letters: Iterable[TraceRecord],
-    late: Iterable[TraceRecord],
-    error: BaseException,
-) -> tuple[TraceRecord, ...]:
-    """Add dead letters and waits to the records of a diagram.
-
-    Args:
-        dead_letters: The dead letters; each has the number of the latest record before it.
-        late: Messages that a timer has beaten; each has the number of the timer's record.
+def with_untraced(failure: Failure, drawn: Iterable[TraceRecord]) -> tuple[TraceRecord, ...]:
+    """Add dead letters, messages that a timer has beaten, and waits to the records of a diagram.
 
     Returns:
         The records, with the added ones in their places: these have numbers below 0.
     """
     after: dict[int, list[TraceRecord]] = {}
-    for letter in dead_letters:
+    for letter in failure.dead_letters:
         after.setdefault(letter.step, []).append(letter)
-    beaten = {message.step: message for message in late}
+    beaten = {message.step: message for message in failure.late}
     found: list[TraceRecord] = []
     added = 0
     for record in drawn:
@@ -201,6 +173,7 @@ def with_untraced(
             else:
                 added += 1
                 found.append(replace(letter, step=-added, subject=words))
+    error = failure.error
     if isinstance(error, Deadlock) and error.cycle:
         # Before somebody receives this error, which ends the circle.
         told = (i for i, r in enumerate(found) if r.kind == "failure" and r.subject is error)
@@ -325,7 +298,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
         else:
             lines.append(f"{event}  {remark}".rstrip())
         again = folded.again.get(record.step)
-        after = numbers[record.step] + 1 + (0 if again is None else again.records)
+        after = numbers[record.step] + 1 + (0 if again is None else again.length * again.times)
     lines += [*_left_out(len(events) - after, "later"), last, *legend]
     if missing:
         who = ", ".join(short(path) for path in missing[:_NAMED])
@@ -373,7 +346,7 @@ def _columns(records: Sequence[TraceRecord], most: int) -> set[str]:
 
 
 def _left_out(count: int, which: str) -> list[str]:
-    return [f"... {count:,} {which} event{'' if count == 1 else 's'}"] if count else []
+    return [f"... {plural(count, f'{which} event')}"] if count else []
 
 
 def _row(width: int, texts: dict[int, str]) -> str:
@@ -399,10 +372,7 @@ def _event(record: TraceRecord, place: dict[str, int], width: int, room: int) ->
     low, high = min(source, target), max(source, target)
     words = _cut(label(record), high - low - 4)
     arrow = f"{words:-^{high - low - 2}}"
-    arrow = f"-{arrow[:-1]}>" if source < target else f"<{arrow[1:]}-"
-    row[low + 1 : high] = (
-        f"{arrow:-<{high - low - 1}}" if source > target else f"{arrow:->{high - low - 1}}"
-    )
+    row[low + 1 : high] = f"-{arrow[:-1]}>" if source < target else f"<{arrow[1:]}-"
     return "".join(row)
 
 
@@ -420,12 +390,10 @@ def note(record: TraceRecord) -> str:
     """Say what happened to one participant, as text that begins with a star."""
     if record.kind == "timer":
         return f"* {ending(record.subject)}"
-    if record.kind == "crash":
-        return "* crashes"
-    if record.kind in {"begin", "wake"}:
-        return "* begins" if record.kind == "begin" else f"* {sentence(record)}"
-    if record.kind in {"fault", "io"}:
-        return f"* {record.subject}"
+    if record.kind in {"crash", "begin"}:
+        return "* crashes" if record.kind == "crash" else "* begins"
+    if record.kind in {"fault", "io", "wake"}:
+        return f"* {record.subject or 'continues'}"
     if record.kind == "failure":
         return f"* fails with {brief(record.subject)}"
     if record.kind == "restart":

@@ -19,7 +19,7 @@ from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.fibers.places import is_machinery, is_users
-from effactor_interpreters.simulation.choices.conditions import USUAL
+from effactor_interpreters.simulation.choices.conditions import USUAL, plural
 from effactor_interpreters.simulation.events.events import Arrival, Delivery, Event, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.diagram import (
@@ -174,10 +174,9 @@ def _story(failure: Failure, width: int | None) -> list[str]:
     left_out = sum(record.kind in SHOWN for record in failure.trace)
     left_out -= sum(record.kind in SHOWN for record in needed)
     lines.append("")
-    lines += [
-        f"    {line}".rstrip()
-        for line in sequence(Trace(_drawn(failure)), _marks(failure), _outcome(error), room)
-    ]
+    outcome = text_of(error) or type(error).__name__  # a bare `assert` says nothing
+    picture = sequence(Trace(_drawn(failure)), _marks(failure), outcome, room)
+    lines += [f"    {line}".rstrip() for line in picture]
     if left_out:
         events = "event is" if left_out == 1 else "events are"
         lines.append(f"    ({left_out} unrelated {events} not shown)")
@@ -216,7 +215,7 @@ def page_of(failure: Failure, watch: Callable[[str, Collection[str]], Watched]) 
     )
     names = {*paths, *(failure.clients.get(path, path) for path in paths)}
     title = "\N{BALLOT X} This run fails" if is_same else "The failing schedule, run again"
-    runs = [Seen(title, _with_untraced(failure, failure.trace), states, _marks(failure))]
+    runs = [Seen(title, with_untraced(failure, failure.trace), states, _marks(failure))]
     if failure.passing_token:
         run, states = watch(failure.passing_token, paths)
         runs.append(
@@ -261,10 +260,6 @@ def _finding(error: BaseException) -> str:
     return f"{type(error).__name__}: {text_of(error)}".rstrip(": ")
 
 
-def _outcome(error: BaseException) -> str:
-    return text_of(error) or type(error).__name__  # a bare `assert` says nothing
-
-
 def _notes(error: BaseException) -> list[str]:
     return [line for each in getattr(error, "__notes__", ()) for line in each.splitlines()]
 
@@ -273,9 +268,8 @@ def _never(failure: Failure) -> str:
     """Say of what no schedule has done how many there were; empty for another failure."""
     if not isinstance(failure.error, Violation) or failure.error.kind != "sometimes":
         return ""
-    plural = "" if failure.schedule == 1 else "s"
-    runs = f"{failure.schedule:,} schedule{plural} ({_search(failure, failure.conditions)})"
-    return f"it never happened in {runs}"
+    runs = plural(failure.schedule, "schedule")
+    return f"it never happened in {runs} ({_search(failure, failure.conditions)})"
 
 
 def _how(failure: Failure) -> str:
@@ -303,12 +297,9 @@ def _counted(failure: Failure) -> str:
     """Say how many faults and deviations there are."""
     faults = len(failure.faults)
     deviations = len(failure.deviations) - faults
-    said: list[str] = []
-    if faults:
-        said.append(f"{faults} {'fault' if faults == 1 else 'faults'}")
+    said = [plural(faults, "fault")] if faults else []
     if deviations:
-        plural = "deviation" if deviations == 1 else "deviations"
-        said.append(f"{deviations} {plural} from the default order")
+        said.append(f"{plural(deviations, 'deviation')} from the default order")
     return " and ".join(said)
 
 
@@ -336,8 +327,4 @@ def _slice(failure: Failure) -> tuple[TraceRecord, ...]:
 
 
 def _drawn(failure: Failure) -> tuple[TraceRecord, ...]:
-    return _with_untraced(failure, _slice(failure))
-
-
-def _with_untraced(failure: Failure, records: Iterable[TraceRecord]) -> tuple[TraceRecord, ...]:
-    return with_untraced(tuple(records), failure.dead_letters, failure.late, failure.error)
+    return with_untraced(failure, _slice(failure))

@@ -139,14 +139,11 @@ def page(
 
 def _rows(run: Seen, paths: Collection[str]) -> Iterator[_Row]:
     marks = run.marks or {}
+    kinds, ends = SHOWN | {"begin"}, {*paths}
     drawn = [
-        record
-        for record in run.records
-        if record.step in marks
-        or (
-            (record.kind in SHOWN or record.kind == "begin")
-            and {record.source, record.target} <= {*paths}
-        )
+        r
+        for r in run.records
+        if r.step in marks or (r.kind in kinds and {r.source, r.target} <= ends)
     ]
     folded = fold(drawn, marks) if len(drawn) > _MANY else Folded(drawn)
     remarks = folded.notes(marks)

@@ -139,15 +139,16 @@ class TimerCallback(Callback, asyncio.TimerHandle):
     timer: VirtualTimer | None = None
 
 
-def _number(future: Any) -> int:
+def _number(self: Any) -> int:
+    """The `__hash__` of futures and tasks."""
     # Not in `__init__`: asyncio registers a task, in a set, before that has ended.
     try:
-        number: int = future.effactor_number
+        number: int = self.effactor_number
     except AttributeError:
-        loop = future._loop  # noqa: SLF001
+        loop = self._loop
         if not isinstance(loop, SimulatedLoop):
-            return object.__hash__(future)
-        number = future.effactor_number = next(loop.numbers)
+            return object.__hash__(self)
+        number = self.effactor_number = next(loop.numbers)
     return number
 
 

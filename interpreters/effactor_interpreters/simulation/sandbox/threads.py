@@ -157,7 +157,7 @@ def _install_waits(patches: Patches) -> None:
         if world is None or not self._is_owned():
             return real(self, timeout)
         # Each flush in a notebook waits for the thread that sends the output, which needs no help.
-        if sys._getframe(2).f_globals.get("__name__") == "ipykernel.iostream":  # pyright: ignore[reportPrivateUsage]
+        if sys._getframe(2).f_globals.get("__name__") == "ipykernel.iostream":
             return True
         if timeout is None or timeout > 0:
             world.threads.check_wait("a wait for an Event, Queue, Future or the like")

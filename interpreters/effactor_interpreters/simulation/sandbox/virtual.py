@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 _REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
 _REAL_DATE = dt.date
+_WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
 
 
 def _seconds(world: SimulatedWorld) -> float:
@@ -42,8 +43,8 @@ def _nanoseconds(world: SimulatedWorld) -> int:
 
 def install(patches: Patches) -> None:
     """Put all clocks on virtual time and draw from the seed, where a simulation runs."""
-    patches.put_inside(time, "time", lambda world: world.clocks.wall_seconds())
-    patches.put_inside(time, "time_ns", lambda world: world.clocks.wall_nanoseconds())
+    patches.put_inside(time, "time", partial(_of_machine, clock=_WALL))
+    patches.put_inside(time, "time_ns", partial(_of_machine_ns, clock=_WALL))
     for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
         patches.put_inside(time, name, _seconds)
         patches.put_inside(time, f"{name}_ns", _nanoseconds)
@@ -53,7 +54,7 @@ def install(patches: Patches) -> None:
         patches.put_inside(time, name, partial(_broken_down, getattr(time, name)))
     patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
-    patches.put_inside(time, "sleep", lambda world, seconds: world.threads.sleep(seconds))
+    patches.put_inside(time, "sleep", _sleep)
     for real, stand_in in _STAND_INS.items():
         patches.put_for_users(real, stand_in)
     patches.put_for_users(dt, _module)
@@ -61,11 +62,15 @@ def install(patches: Patches) -> None:
 
 
 def _of_machine(world: SimulatedWorld, clock: int) -> float:
-    return world.clocks.wall_seconds() if clock == time.CLOCK_REALTIME else _seconds(world)
+    return world.clocks.wall_seconds() if clock == _WALL else _seconds(world)
 
 
 def _of_machine_ns(world: SimulatedWorld, clock: int) -> int:
-    return world.clocks.wall_nanoseconds() if clock == time.CLOCK_REALTIME else _nanoseconds(world)
+    return world.clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(world)
+
+
+def _sleep(world: SimulatedWorld, seconds: float) -> None:
+    world.threads.sleep(seconds)
 
 
 def _asctime(real: Any, _: SimulatedWorld, *moment: Any) -> Any:

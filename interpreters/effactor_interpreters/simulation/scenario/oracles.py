@@ -9,32 +9,75 @@ a suite fails if it never reaches what it is meant to test.
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from typing_extensions import override
 
 from effactor._arguments import seconds
 from effactor._quoting import quoted
+from effactor.consistency._history import History, Outcome
 from effactor.consistency._linearizability import linearizable
 from effactor.errors import Violation
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
-from effactor_interpreters.simulation.scenario.properties import (
-    Always,
-    Eventually,
-    Goal,
-    LeadsTo,
-    Property,
-    Quiet,
-    RecordedHistory,
-    name_of,
-)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor.actors._ref import ActorRef
-    from effactor.consistency._history import History
     from effactor.consistency._model import Model, Partition
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+_HISTORY: Final = ("history",)
+
+
+class RecordedHistory(History):
+    """Records operations, and notes a write in the footprints: the check depends on their order."""
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        super().__init__(clock=world.clock)
+        self._world = world
+
+    @override
+    def invoke(self, operation: Any, *, client: str = "", at: float | None = None) -> int:
+        self._world.used(_HISTORY)
+        client = self._world.clients.named(self._world.sender(), client, operation)
+        return super().invoke(operation, client=client, at=at)
+
+    @override
+    def end(self, outcome: Outcome, number: int, result: Any, *, at: float | None = None) -> None:
+        self._world.used(_HISTORY)
+        super().end(outcome, number, result, at=at)
+
+
+_SHOWN: Final = 8
+
+
+def name_of(predicate: Any) -> str:
+    """Name a property by its function."""
+    code = getattr(predicate, "__code__", None)
+    name = getattr(predicate, "__name__", None) or quoted(predicate)
+    if name == "<lambda>" and code is not None:
+        return f"the lambda in line {code.co_firstlineno}"
+    return str(name)
+
+
+class Property(NamedTuple):
+    """Something that is checked after each step.
+
+    Attributes:
+        name: What reports call it.
+        reads: Paths of the actors whose state it reads; empty if that was not said.
+        check: Raises `Violation`.
+    """
+
+    name: str
+    reads: tuple[str, ...]
+    check: Callable[[], None]
 
 
 class Oracles:
@@ -49,8 +92,8 @@ class Oracles:
 
     def __init__(self) -> None:
         self._watched: list[Property] = []  # after each step
-        self._finally: list[Property] = []  # at the end
-        self._histories: list[tuple[str, Callable[[], Any]]] = []
+        self._finally: list[Callable[[], None]] = []  # at the end
+        self._histories: list[Callable[[], None]] = []  # at the end, and only once
         self._history: RecordedHistory | None = None
         self._spawned: set[str] = set()
         self._judged: Property | None = None  # that is being looked at
@@ -79,9 +122,8 @@ class Oracles:
             ValueError: Now or later, if the function reads an actor that is not in *reads*.
         """
         a_predicate("sim.always", "predicate", predicate)
-        found = Always(name or name_of(predicate), paths("sim.always", reads), predicate)
-        self._watched.append(found)
-        self._look_at(found)
+        label = name or name_of(predicate)
+        self._watch("sim.always", label, reads, partial(self._demand, "always", label, predicate))
 
     def eventually(
         self,
@@ -101,11 +143,20 @@ class Oracles:
         """
         a_predicate("sim.eventually", "predicate", predicate)
         seconds("sim.eventually", "within", within)
-        read, begun = paths("sim.eventually", reads), self._world.nanoseconds
-        found = Eventually(name or name_of(predicate), read, predicate, begun, within)
-        self._watched.append(found)
-        self._finally.append(found)
-        self._look_at(found)
+        label, begun, held = name or name_of(predicate), self._world.nanoseconds, False
+
+        def at_the_end() -> None:
+            if not held:
+                raise Violation("eventually", label, self._world.steps, within=within)
+
+        def check() -> None:
+            nonlocal held
+            if self._is_over(within, begun):
+                at_the_end()  # whatever is true now was false when the time was over
+            held = held or bool(predicate())
+
+        self._watch("sim.eventually", label, reads, check)
+        self._finally.append(at_the_end)
 
     def leads_to(
         self,
@@ -129,10 +180,23 @@ class Oracles:
         a_predicate("sim.leads_to", "effect", effect)
         label = name or f"{name_of(cause)} leads to {name_of(effect)}"
         seconds("sim.leads_to", "within", within)
-        found = LeadsTo(label, paths("sim.leads_to", reads), cause, effect, within)
-        self._watched.append(found)
-        self._finally.append(found)
-        self._look_at(found)
+        since: tuple[int, int] | None = None  # step and time of a cause without effect
+
+        def at_the_end() -> None:
+            if since is not None:
+                raise Violation("leads_to", label, since[0], within=within)
+
+        def check() -> None:
+            nonlocal since
+            if since is not None and self._is_over(within, since[1]):
+                at_the_end()  # an effect that comes now comes too late
+            if effect():
+                since = None
+            elif since is None and cause():
+                since = self._world.steps, self._world.nanoseconds
+
+        self._watch("sim.leads_to", label, reads, check)
+        self._finally.append(at_the_end)
 
     def unreachable(self, name: str) -> None:
         """Fail the run, because it has reached code that must never run.
@@ -158,7 +222,7 @@ class Oracles:
             name: The name of the condition in reports.
         """
         a_predicate("sim.goal", "predicate", predicate)
-        self._finally.append(Goal(name or name_of(predicate), (), predicate))
+        self._finally.append(partial(self._demand, "goal", name or name_of(predicate), predicate))
 
     def no_dead_letters(self) -> None:
         """Check that there are no dead letters at the end of the run."""
@@ -169,7 +233,7 @@ class Oracles:
             envelopes = [each for of_system in found for each in of_system]
             return [f"{quoted(each.message)} to {each.target}" for each in envelopes]
 
-        self._finally.append(Quiet("no dead letters", (), "no_dead_letters", left))
+        self._none_left("no_dead_letters", "no dead letters", left)
 
     def no_leaks(self, *, besides: Iterable[ActorRef[Any]] = ()) -> None:
         """Check that all actors that programs and handlers have started are stopped at the end.
@@ -181,15 +245,11 @@ class Oracles:
         allowed = paths("sim.no_leaks", besides, "besides")
 
         def left() -> list[str]:
-            kept = {*self._spawned, *allowed}
+            kept = tuple(f"{path}/" for path in (*self._spawned, *allowed))
             cells = [cell for s in self._world.systems for cell in s.cells.values()]
-            return [
-                cell.full_path
-                for cell in cells
-                if not any(f"{cell.ref.path}/".startswith(f"{path}/") for path in kept)
-            ]
+            return [cell.full_path for cell in cells if not f"{cell.ref.path}/".startswith(kept)]
 
-        self._finally.append(Quiet("no leaked actors", (), "no_leaks", left))
+        self._none_left("no_leaks", "no leaked actors", left)
 
     def no_failures(self) -> None:
         """Check that no handler raised an exception that no sender received.
@@ -198,7 +258,7 @@ class Oracles:
         there is none. This check also counts exceptions that `allow` or a supervisor strategy
         names.
         """
-        self._finally.append(Quiet("no failures", (), "no_failures", lambda: self._world.failures))
+        self._none_left("no_failures", "no failures", lambda: self._world.failures)
 
     def allow(self, *errors: type[BaseException]) -> None:
         """Allow exceptions that no sender or task receives.
@@ -252,10 +312,14 @@ class Oracles:
         linearizable((), model, partition=partition, limit=limit)  # wrong arguments: at once
         label = name or f"the history of a {model.name}"
 
-        def judge() -> Any:
-            return linearizable(found, model, partition=partition, limit=limit)
+        def judge() -> None:
+            report = linearizable(found, model, partition=partition, limit=limit)
+            if report.verdict == "unknown":
+                self.unknown.append(label)
+            elif not report.ok:
+                raise Violation("linearizable", label, self._world.steps, str(report))
 
-        self._histories.append((label, judge))
+        self._histories.append(judge)
 
     # ------------------------------------------------------------ about the tests
 
@@ -291,63 +355,53 @@ class Oracles:
 
     # ------------------------------------------------------------ judging
 
-    def _look(self) -> None:
-        """Check the properties that are checked after each step."""
-        footprints = self._world.footprints
-        for found in self._watched:
-            if footprints is None:
-                self._look_at(found)
-                continue
-            footprints.judge(found.name, found.reads)
-            footprints.begin_judging()
-            try:
-                self._look_at(found)
-            finally:
-                footprints.end_judging()
+    def _demand(self, kind: str, name: str, holds: Callable[[], Any]) -> None:
+        if not holds():
+            raise Violation(kind, name, self._world.steps)
 
-    def _look_at(self, found: Property) -> None:
+    def _none_left(self, kind: str, name: str, left: Callable[[], list[str]]) -> None:
+        def check() -> None:
+            if found := left():
+                raise Violation(kind, name, self._world.steps, ", ".join(found[:_SHOWN]))
+
+        self._finally.append(check)
+
+    def _is_over(self, within: float | None, begun: int) -> bool:
+        return within is not None and self._world.nanoseconds - begun > round(within * SECOND)
+
+    def _watch(self, where: str, name: str, reads: Any, check: Callable[[], None]) -> None:
+        self._watched.append(Property(name, paths(where, reads), check))
+        self._look_at(self._watched[-1], None)
+
+    def _look(self) -> None:
+        """Check the properties of each step, and whether a handler has swallowed a violation."""
+        for found in self._watched:
+            self._look_at(found, self._world.footprints)
+        if self._world.broken is not None:
+            raise self._world.broken
+
+    def _look_at(self, found: Property, footprints: Footprints | None) -> None:
         self._judged = found
+        if footprints is not None:
+            footprints.judge(found.name, found.reads)
         try:
-            found.look(self._world)
+            found.check()
         finally:
             self._judged = None
-
-    def _check_reads(self, path: str) -> None:
-        """Refuse a property that looks at an actor which its `reads=` leaves out."""
-        judged = self._judged
-        if judged is not None and judged.reads and path not in judged.reads:
-            raise ValueError(
-                f"reads= of the property {judged.name!r} contains {', '.join(judged.reads)}, but "
-                f"the property also reads {path}; add this ref to reads=, or leave out reads="
-            )
+            if footprints is not None:
+                footprints.end_judging()
 
     def _is_met(self) -> bool:
         """Tell whether the properties of the end hold by now; histories are judged only once."""
         footprints = self._world.footprints
         if footprints is not None:
-            footprints.begin_judging()
+            footprints.is_judging = True
         try:
-            for found in self._finally:
-                found.at_the_end(self._world)
+            for check in self._finally:
+                check()
         except Violation:
             return False
         finally:
             if footprints is not None:
                 footprints.end_judging()
         return True
-
-    def _judge(self) -> None:
-        """Check the properties of the end, and the histories, when everything has settled."""
-        for found in self._finally:
-            found.at_the_end(self._world)
-        for name, judge in self._histories:
-            report = judge()
-            if report.verdict == "unknown":
-                self.unknown.append(name)
-            elif not report.ok:
-                raise Violation("linearizable", name, self._world.steps, str(report))
-
-    @property
-    def _judges_the_end(self) -> bool:
-        """Whether something is demanded of the end."""
-        return bool(self._finally or self._histories)

@@ -19,13 +19,14 @@ from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.context.ephemeral_ask import StartChild
 from effactor_interpreters.runtime.scheduling.states import STASHED
 from effactor_interpreters.runtime.system.operations import OPERATIONS
+from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.choices.token import fingerprint
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.traces._record import Kind
-    from effactor_interpreters.simulation.choices.script import Retracing, Script
+    from effactor_interpreters.simulation.choices.script import Retracing
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -71,12 +72,17 @@ class RecordedChoices:
     @property
     def script(self) -> Script:
         """Return what the run did against the default, deviations and faults."""
-        return self._world.options.script
+        injector = self._world.injector
+        deviations = tuple(
+            Deviation(d.position, d.option, identity(d.event), identity(d.default), d.at)
+            for d in self._world.options.deviations
+        )
+        return Script(deviations, () if injector is None else tuple(injector.taken))
 
     @property
     def tape_deviations(self) -> dict[int, int]:
         """The choices that were not the default, as index taken by position."""
-        return self._world.tape.deviations()
+        return {position: index for position, index in enumerate(self.choices) if index}
 
     @property
     def deviating_steps(self) -> tuple[int, ...]:

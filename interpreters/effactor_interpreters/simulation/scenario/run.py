@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import copy_context
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
@@ -12,6 +13,7 @@ from typing_extensions import override
 from effactor._quoting import error_text, quoted
 from effactor.programs._environment import decides
 from effactor.programs._typevars import A
+from effactor.traces._canonical import canonical, digest
 from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
@@ -26,6 +28,7 @@ from effactor_interpreters.simulation.events.events import Delivery, Firing, Ret
 from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.faults.injection import FaultInjector
 from effactor_interpreters.simulation.footprints.footprint import track
+from effactor_interpreters.simulation.reports.explain import in_words, place
 from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -35,7 +38,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.recording import RecordedChoices
-from effactor_interpreters.simulation.scenario.simulation import Simulation, perform
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 if TYPE_CHECKING:
@@ -79,7 +82,6 @@ class Run(Generic[A]):
         self._scenario = scenario
         self._world = world
         self.recorded: RecordedChoices = RecordedChoices(world)
-        self._trace: Trace | None = None
 
     @property
     def ok(self) -> bool:
@@ -89,16 +91,9 @@ class Run(Generic[A]):
     @property
     def token(self) -> str:
         """The token that replays this run."""
-        world = self._world
-        recording = Recording(
-            self._scenario,
-            world.seed,
-            world.conditions,
-            self.recorded.script,
-            self.recorded.program,
-            failed=self.error is not None,
-        )
-        return recording.encode()
+        world, made = self._world, self.recorded
+        run = self._scenario, world.seed, world.conditions
+        return Recording(*run, made.script, made.program, failed=not self.ok).encode()
 
     @property
     def misaligned(self) -> int:
@@ -127,15 +122,11 @@ class Run(Generic[A]):
         """The faults that were not planned, in words."""
         return tuple(fault.describe() for _, fault in self._world.faults_in_words)
 
-    @property
+    @cached_property
     def trace(self) -> Trace:
         """The events of the run, in order."""
-        if self._trace is None:
-            numbered = enumerate(self._world.records, 1)
-            self._trace = Trace(
-                tuple(TraceRecord(n, *each[:4], each[4] / 1e9) for n, each in numbered)
-            )
-        return self._trace
+        numbered = enumerate(self._world.records, 1)
+        return Trace(tuple(TraceRecord(n, *each[:4], each[4] / 1e9) for n, each in numbered))
 
     @property
     def dead_letters(self) -> tuple[TraceRecord, ...]:
@@ -156,8 +147,6 @@ class Run(Generic[A]):
     @property
     def died(self) -> tuple[str, ...]:
         """Tasks that failed without being awaited, in words."""
-        from effactor_interpreters.simulation.reports.explain import place
-
         return tuple(
             f"{name} failed with {error_text(error)} at {place(error)}"
             for name, error in self._world.loop().died()
@@ -178,8 +167,6 @@ class Run(Generic[A]):
     @property
     def digest(self) -> str:
         """Hash of the trace and the result. The same token gives the same digest everywhere."""
-        from effactor.traces._canonical import canonical, digest
-
         return digest(self.trace, canonical(self.error if self.error is not None else self.value))
 
     @property
@@ -190,8 +177,6 @@ class Run(Generic[A]):
     @property
     def deviations(self) -> tuple[str, ...]:
         """The choices that were not the default, and the faults, in words."""
-        from effactor_interpreters.simulation.reports.explain import in_words
-
         said = [(each[0], in_words(*each[1:])) for each in self._world.options.told()]
         said += [(step, fault.describe()) for step, fault in self._world.faults_in_words]
         return tuple(text for _, text in sorted(said, key=lambda each: each[0]))
@@ -240,14 +225,9 @@ class Setup(NamedTuple):
         # In a copy, so that what a run does to context variables ends with it.
         return copy_context().run(run_in, world, self.scenario, self.max_steps)
 
-    def repeat(self, script: Script, mode: Mode, chooser: Retracing | None = None) -> Run[Any]:
-        """Run the scenario as a script says, within `guarded()`.
-
-        Args:
-            chooser: Follows the deviations; None for one that does no more than that.
-        """
-        chooser = chooser or Retracing(script, mode)
-        run = self.run(chooser, script, mode)
+    def repeat(self, chooser: Retracing) -> Run[Any]:
+        """Run the scenario as the chooser's script says, within `guarded()`."""
+        run = self.run(chooser, chooser.script, chooser.mode)
         run.recorded.repeated(chooser)
         return run
 
@@ -264,7 +244,7 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
             track(world, patches)
         try:
             try:
-                value = perform(simulation, scenario)
+                value = simulation._perform(scenario)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
             except Exception as raised:
                 if world.threads.doubt is None:
                     raise

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
 
     from effactor.actors._actor import Actor
+    from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
@@ -90,24 +91,11 @@ class Simulation(Oracles, metaclass=_SimulationType):
 
     def _perform(self, scenario: Program[Any, Any] | Callable[[Simulation], Any]) -> Any:
         """Run a whole scenario, let everything settle, and check its properties."""
-        value: Any
-        value = self.run(scenario) if isinstance(scenario, Program) else scenario(self)  # pyright: ignore[reportUnknownArgumentType]
+        value: Any = self.run(scenario) if isinstance(scenario, Program) else scenario(self)  # pyright: ignore[reportUnknownArgumentType]
         if inspect.iscoroutine(value):
             value = self.run_coroutine(value)
         if isinstance(value, Program | asyncio.Future):
-            if not isinstance(value, Program):
-                msg = (
-                    "the scenario returned a future that was not awaited; make the scenario "
-                    "`async def`, and await the future"
-                )
-            elif isinstance(scenario, Program):
-                msg = (
-                    "the program returned another Program, which was not run; in a function with "
-                    '@program, write "return (yield from ...)"; use bind instead of map'
-                )
-            else:
-                msg = "the scenario returned a Program, which was not run; write sim.run(program)"
-            raise TypeError(msg)
+            raise TypeError(_not_run(scenario, value))  # pyright: ignore[reportUnknownArgumentType]
         self._finish()
         self._world.check_escaped()
         self._world.unheard.check()
@@ -140,7 +128,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
 
     def _finish(self) -> None:
         self._heal()
-        if self._judges_the_end:
+        if self._finally or self._histories:
             self._come_to_rest(self._is_met)
         else:
             # Nothing is demanded of the end, so timers need not fire any more.
@@ -148,7 +136,8 @@ class Simulation(Oracles, metaclass=_SimulationType):
                 self._after_step()
             if not self._world.options.now():
                 self._check_blocked()
-        self._judge()
+        for check in (*self._finally, *self._histories):
+            check()
 
     def _come_to_rest(self, is_met: Callable[[], bool] | None = None) -> None:
         """Let everything happen until it has settled, as `Rounds` defines it.
@@ -158,14 +147,15 @@ class Simulation(Oracles, metaclass=_SimulationType):
                 because heartbeats and retries may still make them true. None if there are none.
         """
         world = self._world
-        self._look_on()
+        self._look()
         rounds = world.rounds = Rounds(world, ending=True)
         while True:
             passed = rounds.passed
             while world.step(timers=rounds.passed == passed):
-                self._look_on()
+                self._look()
                 if world.steps >= self._max_steps:
-                    if is_met is not None and self._rests:
+                    rests = world.steps - rounds.rested <= self._max_steps // 10
+                    if is_met is not None and rests:
                         return  # no livelock, as time passes: what holds now is judged
                     raise self._livelock()
             if rounds.passed == passed:
@@ -289,16 +279,19 @@ class Simulation(Oracles, metaclass=_SimulationType):
             ValueError: If a property calls this for an actor that is missing in its `reads=`.
         """
         cell = self._cell("actor", ref)
-        self._check_reads(cell.front.ref.path)
+        judged, path = self._judged, cell.front.ref.path
+        if judged is not None and judged.reads and path not in judged.reads:
+            raise ValueError(
+                f"reads= of the property {judged.name!r} contains {', '.join(judged.reads)}, but "
+                f"the property also reads {path}; add this ref to reads=, or leave out reads="
+            )
         return cell.actor
 
     def _cell(self, where: str, ref: ActorRef[Any]) -> Cell:
         a_ref(f"sim.{where}", ref)
         bound = binding_of(ref)
-        if isinstance(bound, Cell) and bound.system in self._world.systems:
-            self._world.looked_at(bound)
-            return bound
-        cell = self._system.find(ref)
+        is_here = getattr(bound, "system", None) in self._world.systems
+        cell = bound if isinstance(bound, Cell) and is_here else self._system.find(ref)
         if cell is None:
             raise ActorNotFound(ref.path, self._system.nearest(ref.path))
         self._world.looked_at(cell)
@@ -347,7 +340,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
             self._world.footprints.barrier()
 
     def _pump(self, done: Callable[[], bool]) -> None:
-        self._look_on()  # at what the scenario itself has done, before time passes
+        self._look()  # at what the scenario itself has done, before time passes
         self._world.rounds = Rounds(self._world)
         while not done():
             if not self._world.step():
@@ -365,7 +358,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         if world.footprints is not None:
             world.footprints.read(CLOCK)
         deadline = world.nanoseconds + round(seconds * 1e9)
-        self._look_on()
+        self._look()
         while world.step_until(deadline):
             self._after_step()
         self._quiet()
@@ -374,23 +367,12 @@ class Simulation(Oracles, metaclass=_SimulationType):
     def _after_step(self) -> None:
         world = self._world
         if self._watched or world.broken is not None:
-            self._look_on()
+            self._look()
         if world.steps >= self._max_steps:
             rounds = world.rounds
             if rounds.steady >= PATIENCE and not rounds.is_cut:
                 self._check_blocked()  # nothing but heartbeats went on
             raise self._livelock()
-
-    def _look_on(self) -> None:
-        if self._watched:
-            self._look()
-        if self._world.broken is not None:
-            raise self._world.broken
-
-    @property
-    def _rests(self) -> bool:
-        """Whether there was a moment lately at which no message was under way."""
-        return self._world.steps - self._world.rounds.rested <= self._max_steps // 10
 
     def _livelock(self) -> Livelock:
         recent = Counter(record[2] for record in self._world.records[-_LAST_STEPS:])
@@ -456,19 +438,14 @@ class Simulation(Oracles, metaclass=_SimulationType):
         self._world.injector_made.count("restart")
         self._world.crashes.restart(cell)
 
-    @property
-    def _faults(self) -> FaultState:
-        return self._world.injector_made.state
-
     def pause(self, ref: ActorRef[Any]) -> None:
         """Pause an actor until `resume`: its messages and timers wait.
 
         Args:
             ref: The actor.
         """
-        self._faults.paused[self._cell("pause", ref).ref.path] = None
-        self._world.injector_made.count("pause")
-        self._say(ref.path, f"{ref.path} paused")
+        path = self._cell("pause", ref).ref.path
+        self._cause("pause", path, f"{path} paused").paused[path] = None
 
     def resume(self, ref: ActorRef[Any]) -> None:
         """Resume a paused actor. This does nothing if the actor is not paused.
@@ -476,8 +453,8 @@ class Simulation(Oracles, metaclass=_SimulationType):
         Args:
             ref: The actor.
         """
-        if self._faults.paused.pop(self._cell("resume", ref).ref.path, 0) is None:
-            self._say(ref.path, f"{ref.path} continues")
+        if self._world.paused.pop(self._cell("resume", ref).ref.path, 0) is None:
+            self._world.note("fault", ref.path, ref.path, f"{ref.path} continues")
 
     def partition(self, *sides: Any, one_way: bool = False) -> None:
         """Partition the network until `heal`: messages between the groups wait.
@@ -490,15 +467,13 @@ class Simulation(Oracles, metaclass=_SimulationType):
             ValueError: If there are fewer than two groups, or an actor is in two groups.
         """
         detail = sides_of("sim.partition", sides, one_way=one_way)
-        cuts = self._faults.cuts
+        cuts = self._cause("partition", "/faults", f"the network was partitioned: {detail}").cuts
         cuts[max(cuts, default=0) + 1] = Cut.read(detail)
-        self._world.injector_made.count("partition")
-        self._say("/faults", f"the network was partitioned: {detail}")
 
     def heal(self) -> None:
         """End all network partitions."""
-        self._faults.cuts.clear()
-        self._say("/faults", "the network works again")
+        self._world.injector_made.state.cuts.clear()
+        self._world.note("fault", "/faults", "/faults", "the network works again")
 
     def skew(self, ref: ActorRef[Any], seconds: float = 0.0, *, drift: float = 0.0) -> None:
         """Make the clock of an actor wrong from now on.
@@ -515,8 +490,7 @@ class Simulation(Oracles, metaclass=_SimulationType):
         path = self._cell("skew", ref).ref.path
         check_clock("sim.skew", seconds, drift)
         self._world.clocks.change(path, lambda c, now: c.set(now, round(seconds * 1e9), drift))
-        self._world.injector_made.count("clock")
-        self._say(path, f"the clock of {path} is wrong")
+        self._cause("clock", path, f"the clock of {path} is wrong")
 
     def heal_core(self, *refs: ActorRef[Any]) -> None:
         """End all faults for some actors, and inject no more faults.
@@ -539,12 +513,22 @@ class Simulation(Oracles, metaclass=_SimulationType):
             a_ref("sim.heal_core", ref)
         self._world.crashes.heal_core([ref.path for ref in refs])
 
-    def _say(self, path: str, what: str) -> None:
-        self._world.note("fault", path, path, what)
+    def _cause(self, kind: Kind, path: str, words: str) -> FaultState:
+        """Count and record a fault that the scenario causes."""
+        self._world.injector_made.count(kind)
+        self._world.note("fault", path, path, words)
+        return self._world.injector_made.state
 
 
-def perform(
-    simulation: Simulation, scenario: Program[Any, Any] | Callable[[Simulation], Any]
-) -> Any:
-    """Run a whole scenario, for `simulate` and `explore`."""
-    return simulation._perform(scenario)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+def _not_run(scenario: object, value: object) -> str:
+    if not isinstance(value, Program):
+        return (
+            "the scenario returned a future that was not awaited; make the scenario `async def`, "
+            "and await the future"
+        )
+    if not isinstance(scenario, Program):
+        return "the scenario returned a Program, which was not run; write sim.run(program)"
+    return (
+        "the program returned another Program, which was not run; in a function with @program, "
+        'write "return (yield from ...)"; use bind instead of map'
+    )

@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.scenario.run import Run
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
 _SHARED: Final = frozenset(("process", "coordination", "inbox"))
@@ -50,32 +49,16 @@ class _Watching(Footprints):
         super().__init__()
         self.starts: dict[int, int] = {}
         self.looked_at: list[str] = []
-        self._records: Sequence[Any] = ()
-
-    @override
-    def attach(self, world: SimulatedWorld) -> None:
-        super().attach(world)
-        self._records = world.records
 
     @override
     def begin(self, event: Event, options: Sequence[Event]) -> None:
-        start = len(self._records)
+        start = len(self.world.records)
         self.looked_at.clear()
         super().begin(event, options)
         self.starts[len(self.steps) - 1] = start
         if isinstance(event, Beginning) or event.source == SCENARIO:
             # The scenario acts in its own order: all steps before would count as causes.
             self.steps[-1].cause = -1
-
-
-class _Following(Following):
-    """Follows a tape, and has footprints recorded."""
-
-    sees_all = True
-
-    def __init__(self, deviations: dict[int, int]) -> None:
-        super().__init__(deviations, strict=False)
-        self.footprints: _Watching = _Watching()
 
 
 def relevant(
@@ -87,8 +70,8 @@ def relevant(
         Their numbers; those of all records if the failure does not come again, or has no
         end that could depend on anything.
     """
-    chooser = _Following(failing.recorded.tape_deviations)
-    watching = chooser.footprints
+    watching = _Watching()
+    chooser = Following(failing.recorded.tape_deviations, strict=False, footprints=watching)
 
     def watched(sim: Any) -> Any:
         look = sim.actor
@@ -103,11 +86,8 @@ def relevant(
     again = rerun(scenario if isinstance(scenario, Program) else watched, chooser)
     everything = tuple(record.step for record in failing.trace)
     steps = watching.steps
-    if (
-        len(again.trace) != len(everything)
-        or not watching.starts
-        or isinstance(failing.error, Livelock)
-    ):
+    is_same = len(again.trace) == len(everything)
+    if not (is_same and watching.starts) or isinstance(failing.error, Livelock):
         return everything
     latest = _latest_before(watching)
     found: set[int] = set()
@@ -140,10 +120,8 @@ def _roots(failing: Run[Any], watching: _Watching) -> Iterable[int]:
     about: set[Object] = {process(path) for path in watching.looked_at}
     if isinstance(failing.error, Deadlock):
         who = [sentence.split(" waits for ")[0] for sentence in failing.error.waiting]
-        paths = {
-            each[1] for step in steps for each in step.footprint.writes if each[0] == "process"
-        }
-        about |= {process(path) for path in paths if any(name.endswith(path) for name in who)}
+        written = {each for step in steps for each in step.footprint.writes if each[0] == "process"}
+        about |= {each for each in written if any(name.endswith(each[1]) for name in who)}
     error = failing.error
     if isinstance(error, Violation) and error.kind == "always":
         return [max(watching.starts)]  # it was true until then
@@ -239,9 +217,13 @@ def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
         return
     if here.kind not in {"crash", "fault"}:
         yield one_line(f"if {first(there, here)}", _WIDTH)
-    outcome = _first_outcome(failing.trace, passing.trace)
-    if outcome is not None:
-        yield outcome
+    # The first reply that differs, of those that both runs have.
+    replies = dict(_outcomes(passing.trace))
+    for key, record in _outcomes(failing.trace):
+        if canonical((other := replies.get(key, record)).subject) != canonical(record.subject):
+            then = f"then {short(record.source)} replies {brief(other.subject)}"
+            yield f"{then} to {short(record.target)}, not {brief(record.subject)}"
+            return
 
 
 def _went_wrong(run: Run[Any]) -> Iterator[str]:
@@ -256,19 +238,6 @@ def _went_wrong(run: Run[Any]) -> Iterator[str]:
 def _same(one: TraceRecord, other: TraceRecord) -> bool:
     same = (one.kind, one.source, one.target) == (other.kind, other.source, other.target)
     return same and canonical(one.subject) == canonical(other.subject)
-
-
-def _first_outcome(failing: Trace, passing: Trace) -> str | None:
-    """Say which reply is the first that differs, of those that both runs have."""
-    there = dict(_outcomes(passing))
-    for key, record in _outcomes(failing):
-        other = there.get(key)
-        if other is not None and canonical(other.subject) != canonical(record.subject):
-            return (
-                f"then {short(record.source)} replies {brief(other.subject)} to "
-                f"{short(record.target)}, not {brief(record.subject)}"
-            )
-    return None
 
 
 def _outcomes(trace: Trace) -> Iterator[tuple[tuple[str, str, int], TraceRecord]]:

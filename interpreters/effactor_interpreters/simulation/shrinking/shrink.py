@@ -18,10 +18,16 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, replace
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.script import Chooser, Mode, Retracing, Script
+from effactor_interpreters.simulation.choices.script import (
+    Chooser,
+    Moment,
+    Retracing,
+    Script,
+    Watching,
+)
 from effactor_interpreters.simulation.strategies.strategy import Deviations
 
 if TYPE_CHECKING:
@@ -29,26 +35,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.events.events import Event, Key
     from effactor_interpreters.simulation.scenario.run import Run
-
-
-class Noting:
-    """Chooses as another chooser does, and records what happens.
-
-    Attributes:
-        events: What happened, in order.
-    """
-
-    sees_all: bool = True
-
-    def __init__(self, chooser: Chooser) -> None:
-        self.events: list[Event] = []
-        self._chooser = chooser
-
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
-        """Take what the other takes."""
-        index = self._chooser(position, options) if len(options) > 1 else 0
-        self.events.append(options[index])
-        return index
 
 
 class Reordering:
@@ -114,16 +100,14 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
     Args:
         one: An error, or None.
     """
-    if type(one) is not type(other):
-        return False
     if isinstance(one, Violation) and isinstance(other, Violation):
         return one.name == other.name
-    return True
+    return type(one) is type(other)
 
 
 def shrink(
     failing: Run[Any],
-    repeat: Callable[[Script, Mode], Run[Any]],
+    repeat: Callable[[Retracing], Run[Any]],
     run: Callable[[Chooser], Run[Any]],
     steer: Callable[[Chooser, Script], Run[Any]],
     *,
@@ -132,10 +116,11 @@ def shrink(
     """Find a smaller run that fails in the same way."""
     shrinking = _Shrinking(failing, repeat, run, steer, deadline)
     if not shrinking.attempt(Script()):
-        shrinking.take_out_faults()
-        shrinking.take_out_deviations()
+        if shrinking.script.faults and not shrinking.attempt(replace(shrinking.script, faults=())):
+            shrinking.take_out("faults")
+        shrinking.take_out("deviations")
         while shrinking.reorder():
-            shrinking.take_out_deviations()
+            shrinking.take_out("deviations")
         shrinking.search()
         shrinking.lower_indices()
     return shrinking.best, shrinking.taken
@@ -146,7 +131,7 @@ class _Shrinking:
     """The smallest failing run so far, and how many runs it took to find it."""
 
     best: Run[Any]
-    repeat: Callable[[Script, Mode], Run[Any]]
+    repeat: Callable[[Retracing], Run[Any]]
     run: Callable[[Chooser], Run[Any]]
     steer: Callable[[Chooser, Script], Run[Any]]
     deadline: float | None
@@ -164,13 +149,13 @@ class _Shrinking:
         if self.left <= 0:
             return False
         self.taken += 1
-        run = self.repeat(script, "places")
+        run = self.repeat(Retracing(script, "places"))
         if self._accept(run):
             return True
         if not run.misaligned or self.left <= 0:
             return False
         self.taken += 1
-        return self._accept(self.repeat(script, "guided"))
+        return self._accept(self.repeat(Retracing(script, "guided")))
 
     def _accept(self, run: Run[Any]) -> bool:
         self.steps += run.steps
@@ -180,79 +165,60 @@ class _Shrinking:
         return True
 
     @property
-    def _script(self) -> Script:
+    def script(self) -> Script:
         return self.best.recorded.script.without_plan()
 
-    def take_out_faults(self) -> None:
-        """Leave out all faults, or one after another."""
-        if not self._script.faults or self.attempt(replace(self._script, faults=())):
-            return
-        self._take_out(lambda script: script.faults, lambda s, kept: replace(s, faults=kept))
-
-    def take_out_deviations(self) -> None:
-        """Leave out deviations, many at a time first."""
-        self._take_out(
-            lambda script: script.deviations, lambda s, kept: replace(s, deviations=kept)
-        )
-
-    def _take_out(
-        self,
-        items_of: Callable[[Script], Sequence[Any]],
-        with_items: Callable[[Script, tuple[Any, ...]], Script],
-    ) -> None:
-        chunk = max(1, len(items_of(self._script)) // 2)
+    def take_out(self, part: Literal["faults", "deviations"]) -> None:
+        """Leave out faults or deviations, many at a time first."""
+        chunk = max(1, len(getattr(self.script, part)) // 2)
         while self.left > 0:
-            script = self._script
-            items = tuple(items_of(script))
-            removed = False
+            script = self.script
+            items = getattr(script, part)
             # From the end: late deviations often only follow from an early one.
             for start in range(max(0, len(items) - chunk), -chunk, -chunk):
                 kept = items[: max(0, start)] + items[max(0, start) + chunk :]
-                if len(kept) < len(items) and self.attempt(with_items(script, kept)):
-                    removed = True
+                if len(kept) < len(items) and self.attempt(replace(script, **{part: kept})):
+                    chunk = min(chunk, max(1, len(getattr(self.script, part))))
                     break
-            if removed:
-                chunk = min(chunk, max(1, len(items_of(self._script))))
-            elif chunk > 1:
-                chunk //= 2
             else:
-                break
+                if not (chunk := chunk // 2):
+                    return
 
     def reorder(self) -> bool:
         """Bring the events nearer to the default order; tell whether that made the run smaller."""
-        script = self._script
+        script = self.script
         if len(script.deviations) < 2 or self.left < 3:  # noqa: PLR2004 - the runs it takes
             return False
         self.taken += 3
-        noting = Noting(Retracing(script, "places"))
-        self.steer(noting, script)
-        before = self.best
+        moments: list[Moment] = []
+        self.steer(Watching(script, "places", moments.append), script)
+        before, events = self.best, [each.options[each.taken] for each in moments]
         for removing in (True, False):
-            self._accept(self.steer(Reordering(noting.events, removing=removing), script))
+            self._accept(self.steer(Reordering(events, removing=removing), script))
         return self.best is not before
 
     def search(self) -> None:
         """Try all tapes with one deviation or fault, then two, as far as that would be less."""
         tapes = Deviations(0)
         while self.left > 0 and not tapes.done:
-            if (tapes.bound or 0) + 2 > len(self._script.faults) + len(self._script.deviations):
+            if (tapes.bound or 0) + 2 > len(self.script.faults) + len(self.script.deviations):
                 return  # the tapes that come now are no shorter than the best run
             self.taken += 1
             run = self.run(tapes.propose().chooser)
             tapes.observe(run.recorded)
             # The rest of a level is no shorter, but there may be a fault less in it.
-            if self._accept(run) and not self._script.faults:
+            if self._accept(run) and not self.script.faults:
                 return
 
     def lower_indices(self) -> None:
         """Take earlier options, where the run still fails."""
-        for number, deviation in enumerate(self._script.deviations):
+        for number, deviation in enumerate(self.script.deviations):
             for smaller in range(1, deviation.index):
-                deviations = list(self._script.deviations)
+                deviations = list(self.script.deviations)
                 if number >= len(deviations):
                     return
                 deviations[number] = replace(deviation, index=smaller, event=0)
-                if self.attempt(replace(self._script, deviations=tuple(deviations))):
+                if self.attempt(replace(self.script, deviations=tuple(deviations))):
                     break
 
 

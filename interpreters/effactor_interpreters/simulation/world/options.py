@@ -38,7 +38,6 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Event, Firing, short
 from effactor_interpreters.simulation.events.timers import SOON, Reach, VirtualTimer
 from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp
@@ -151,16 +150,6 @@ class Options:
         self._max_delay = round(min(world.conditions.max_delay * SECOND, sys.float_info.max))
         self._turn_ends = 0  # with the event of this number
         self._has_polled = False  # whether the next turn has looked for packets already
-
-    @property
-    def script(self) -> Script:
-        """Return what the run did against the default, deviations and faults."""
-        world = self._world
-        deviations = tuple(
-            Deviation(d.position, d.option, identity(d.event), identity(d.default), d.at)
-            for d in self.deviations
-        )
-        return Script(deviations, () if world.injector is None else tuple(world.injector.taken))
 
     def told(self) -> Iterator[tuple[int, Event, Event, float]]:
         """List the deviations for people; those that make one event late count as one."""

@@ -72,8 +72,8 @@ def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs:
     keys, given = answer_keys(function) if world.answers else (), world.answers.items()
     answered = next((each for key in keys for each in given if each[0] == key), None)
     answer = function if answered is None else answered[1]
-    if world.footprints is not None and callable(answer):
-        world.footprints.write(OUTSIDE)
+    if callable(answer):
+        world.used()
     outcome = None
     if answered is not None and world.injector is not None:
         outcome = world.injector.call("external", called(function), OUTCOMES)

@@ -108,6 +108,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.script import Tape
     from effactor_interpreters.simulation.events.events import Key, Notice, Place
     from effactor_interpreters.simulation.faults.events import FaultEvent
+    from effactor_interpreters.simulation.footprints.footprint import Object
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import Callback
     from effactor_interpreters.storage.database import Database
@@ -183,7 +184,7 @@ class SimulatedWorld:
         self.unheard: Unheard = Unheard(self)
         self._mutable = MutableMessages()
         if self.footprints is not None:
-            self.footprints.attach(self)
+            self.footprints.world = self
         self.system: Any = None
         self.names: Names = Names()
         self.systems: list[System] = []
@@ -231,7 +232,7 @@ class SimulatedWorld:
     def database(self, path: str) -> Database:
         """Return the store of this path, which is in memory."""
         if path not in self.databases:
-            self.databases[path] = SimulatedDatabase(path, self.used_outside)
+            self.databases[path] = SimulatedDatabase(path, self.used)
         return self.databases[path]
 
     def clock(self) -> float:
@@ -634,10 +635,10 @@ class SimulatedWorld:
         """Record that somebody has found out that *cell* accepts no messages any more."""
         self.looked_at(cell)
 
-    def used_outside(self) -> None:
-        """Record that this step has used the network or a store."""
+    def used(self, shared: Object = OUTSIDE) -> None:
+        """Record that this step has used something; by default the network or a store."""
         if self.footprints is not None:
-            self.footprints.write(OUTSIDE)
+            self.footprints.write(shared)
 
     def looked_at(self, cell: Cell) -> None:
         """Record that what happens now depends on the state of *cell*."""
