@@ -11,7 +11,7 @@ order depends on addresses, so two runs of a schedule would differ, and no user 
 during a campaign the name `set` stands for `StableSet` in installed modules that import asyncio
 or anyio, and in `weakref.WeakSet`. Its order is one that a real set can have too.
 
-Rejected:
+Rejected for sets:
 
 * Hashing objects by a number: one that outlives the campaign would be lost in its dicts.
 * All modules: those that inspect types, such as pydantic, ask whether something `is set`.

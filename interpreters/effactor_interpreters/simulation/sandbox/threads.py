@@ -9,11 +9,10 @@ Nothing else runs within a step, so a function cannot wait for anything. Such a 
 is a wait of the loop's thread while a call is not over. `_install_waits` sees most. One in C, or a
 loop that spins, shows only in that the function does not return.
 
-What would end a wait for a lock, event or queue of `threading` needs the same thread and never
-runs:
-that is a deadlock, live as well, and raised at once. A wait with a timeout moves the clock.
-Only threads that were started before the simulation may end a wait, and only one for something
-that was not made in it.
+Without such a call, what would end a wait for a lock, event or queue of `threading` needs the same
+thread, and never runs: that is a deadlock, live as well, and raised at once. A wait with a timeout
+moves the clock. Only threads that were started before the simulation may end a wait, and only one
+for something that was not made in it.
 
 Rejected:
 
