@@ -21,7 +21,7 @@ class Traced:
 
         class Begun(SpanProcessor):
             @override
-            def on_start(_, span: Span, parent_context: object = None) -> None:  # noqa: N805  # pyright: ignore[reportSelfClsParameterName]
+            def on_start(_, span: Span, parent_context: object = None) -> None:  # noqa: N805
                 self._begun.append(span)
 
         self.provider.add_span_processor(Begun())

@@ -107,4 +107,4 @@ class Programs:
         except TypeError as error:
             way_out = "keep its parameters, and give a new one a default"
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return seed, Block(body, tuple(args), kwargs), dict(*trace)
+        return seed, Block(body, tuple(args), kwargs), trace[0] if trace else {}

@@ -41,7 +41,7 @@ def unpack(packed: bytes) -> Encoded:
     if b"\t" not in name:
         return Encoded(name.decode(), data)
     kind, *headers = name.decode().split("\t")
-    return Encoded(kind, data, [header.partition("=")[::2] for header in headers])
+    return Encoded(kind, data, [(it[0], it[2]) for it in (h.partition("=") for h in headers)])
 
 
 def pairs(flat: list[bytes]) -> Iterator[tuple[bytes, bytes]]:
