@@ -27,6 +27,7 @@ from effactor import (
     free_ask,
     free_call,
     free_sleep,
+    free_tell,
     gather,
     handler,
     pool,
@@ -38,7 +39,7 @@ from effactor import (
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import MessageDropped
 from effactor.flow import agent
-from effactor.interpreters import trace_messages
+from effactor.interpreters import Simulation, simulate, trace_messages
 from effactor.programs import stash, unstash_all
 
 
@@ -370,3 +371,16 @@ async def test_a_flow_has_spans_for_its_agents() -> None:
         with traced.tracer.start_as_current_span("request"):
             assert await agents.run_flow(flow, "tea") == 1
     assert traced.paths() == ["request > flow > ask Length > handle Task"] * 2
+
+
+def test_a_simulation_is_traced_and_the_spans_of_a_crashed_actor_end() -> None:
+    traced = Traced()
+
+    def scenario(sim: Simulation) -> None:
+        trace_messages(sim.system, traced.provider)
+        sleeper = sim.spawn(Sleeper)
+        sim.run(free_tell(sleeper, "sleep").then(free_sleep(1)).named("request"))
+        sim.crash(sleeper)
+
+    assert simulate(scenario).error is None
+    assert traced.paths() == ["run request > request > handle str > nap > call sleep"]

@@ -108,7 +108,8 @@ def test_what_a_handler_sets_does_not_reach_the_next_message(world: World) -> No
     run(world, body)
 
 
-def test_values_follow_programs_to_virtual_and_ephemeral_actors(world: World) -> None:
+@pytest.mark.parametrize("at_once", [1, 2])
+def test_values_follow_programs_to_virtual_and_ephemeral_actors(world: World, at_once: int) -> None:
     @program
     def branch(name: str) -> Do[Any, Any]:
         if name:
@@ -117,7 +118,7 @@ def test_values_follow_programs_to_virtual_and_ephemeral_actors(world: World) ->
         return (yield from free_ask(virtual(Witness, "w"), 1)), (yield from free_ask(Witness, 1))
 
     async def body(system: ActorSystem) -> None:
-        both = gather([branch("own"), branch("")])
+        both = gather([branch("own"), branch("")], concurrency=at_once)
         found = await request("a", lambda: system.run_free(both))
         assert found == [("own", "own"), ("a", "a")]
         assert await system.run_free(both) == [("own", "own"), ("unset", "unset")]
