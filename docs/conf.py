@@ -102,7 +102,7 @@ _aliases = [
     *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
-    *("AskingChild", "AskingSeveral", "StreamingChild", "Times"),
+    *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [

@@ -24,7 +24,7 @@ from effactor.programs._typevars import In, Out, R, T
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Actor
-    from effactor.actors._stopping import ShutdownMode
+    from effactor.actors._supervision import ShutdownMode
     from effactor.agents._run import AgentRun
     from effactor.agents._task import Assignment
 

@@ -18,7 +18,15 @@ stop policies. An `ActorSystem` runs them::
 
 from effactor.actors._actor import Actor, ActorContext
 from effactor.actors._context import Cancellable
-from effactor.actors._envelope import CancellationToken, Envelope, MessageKind, SendOptions
+from effactor.actors._envelope import (
+    CancellationToken,
+    Envelope,
+    MessageKind,
+    Middleware,
+    MiddlewareContext,
+    Next,
+    SendOptions,
+)
 from effactor.actors._handler import handler
 from effactor.actors._mailboxes import (
     FastMailbox,
@@ -32,26 +40,23 @@ from effactor.actors._mailboxes import (
     ThreadedMailbox,
 )
 from effactor.actors._message import Message, Priority, Terminated
-from effactor.actors._middleware import Middleware, MiddlewareContext, Next
 from effactor.actors._pool import Pool, pool
 from effactor.actors._ref import ActorRef, ReplyIterator, StopManner
 from effactor.actors._spawn_options import SpawnOptions
-from effactor.actors._stopping import (
+from effactor.actors._supervision import (
     AfterIdle,
     AfterMessage,
-    ShutdownManner,
-    ShutdownMode,
-    StopMode,
-    StopPolicy,
-    When,
-)
-from effactor.actors._supervision import (
     AllForOneStrategy,
     Decider,
     Directive,
     OneForOneStrategy,
     RestForOneStrategy,
+    ShutdownManner,
+    ShutdownMode,
+    StopMode,
+    StopPolicy,
     SupervisorStrategy,
+    When,
 )
 from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId, virtual
 

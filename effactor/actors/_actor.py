@@ -10,7 +10,7 @@ from effactor._arguments import check_type
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._spawn_options import DEFAULT, Props, props
-from effactor.actors._stopping import StopMode
+from effactor.actors._supervision import StopMode
 from effactor.programs._operation import is_name
 from effactor.programs._typevars import A, E, In, M, Out, R
 
@@ -18,15 +18,14 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Mapping
 
     from effactor.actors._behavior import Behavior
-    from effactor.actors._envelope import Asking, Envelope, SendOptions
+    from effactor.actors._context import AnAgent, Target
+    from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
     from effactor.actors._mailboxes import Mailbox
     from effactor.actors._message import Message, Query
-    from effactor.actors._middleware import Middleware
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._stopping import StopPolicy
-    from effactor.actors._supervision import SupervisorStrategy
-    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.actors._supervision import StopPolicy, SupervisorStrategy
+    from effactor.agents._task import Task, TaskResult
     from effactor.programs._program import Program
     from effactor.topics._topic import Subscription, Topic
 
@@ -84,11 +83,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         ...
 
     def tell(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M] | str,
-        message: M,
-        *,
-        options: SendOptions | None = None,
+        self, target: Target[M] | str, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to an actor, or to a new temporary child.
 
@@ -302,21 +297,15 @@ class Actor(Generic[M_contra]):
 
     @overload
     def ask(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: Query[M, R, Any],
-        **how: Unpack[Asking],
+        self, target: Target[M], message: Query[M, R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self,
-        target: Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]],
-        message: Task[In],
-        **how: Unpack[Asking],
+        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[Asking]
+        self, target: Target[M], message: M, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
@@ -326,7 +315,7 @@ class Actor(Generic[M_contra]):
     def ask(self, target: str, message: Any, **how: Unpack[Asking]) -> Coroutine[Any, Any, Any]: ...
     def ask(
         self,
-        target: Callable[[], Actor[Any]] | ActorRef[Any] | str,
+        target: Target[Any] | str,
         message: Any,
         *,
         timeout: float | None = None,
@@ -353,11 +342,7 @@ class Actor(Generic[M_contra]):
         return context.system.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
 
     def tell(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M] | str,
-        message: M,
-        *,
-        options: SendOptions | None = None,
+        self, target: Target[M] | str, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to another actor, or to a new temporary child.
 

@@ -208,17 +208,15 @@ class Behavior:
         else:
             if self.catch_all is not None:
                 chain.append(Rule.of(self.catch_all, None))
-        if chain:
-            self._remember(message_type, chain)
-        return bool(chain)
-
-    def _remember(self, message_type: type[Any], chain: list[Rule]) -> None:
+        if not chain:
+            return False
         if any(rule.streams for rule in chain):
             streams = [(r.when, r.function if r.streams else _no_stream) for r in chain]
             self.generators[message_type] = _first(streams)
         function = _first([(r.when, _collected(r)) for r in chain])
         table = self.coroutine if inspect.iscoroutinefunction(function) else self.plain
         table[message_type] = self.every[message_type] = function
+        return True
 
     def priority_of(self, message_type: type[Any]) -> int:
         """Return the priority of a message, for mailboxes that are ordered by it.

@@ -27,7 +27,9 @@ Out2 = TypeVar("Out2")
 R2 = TypeVar("R2")
 
 if TYPE_CHECKING:
-    AnAgent: TypeAlias = Callable[[], Actor[Assignment[In, Out]]] | ActorRef[Assignment[In, Out]]
+    # Who gets a message: an actor, or a new one of this class or factory.
+    Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
+    AnAgent: TypeAlias = Target[Assignment[In, Out]]
 
     # The keywords of the methods, for their overloads.
     class AskingChild(Asking, total=False):
@@ -55,10 +57,7 @@ class Orchestration(Protocol):
     # A message may declare a reply or not: the overloads overlap, and the first wins.
     @overload
     def ask(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: Query[M, R, Any],
-        **how: Unpack[AskingChild],
+        self, target: Target[M], message: Query[M, R, Any], **how: Unpack[AskingChild]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
@@ -66,7 +65,7 @@ class Orchestration(Protocol):
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self, target: Callable[[], Actor[M]] | ActorRef[M], message: M, **how: Unpack[AskingChild]
+        self, target: Target[M], message: M, **how: Unpack[AskingChild]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
@@ -77,13 +76,7 @@ class Orchestration(Protocol):
         self, target: str, message: object, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     def ask(
-        self,
-        target: Any,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        options: SendOptions | None = None,
+        self, target: Any, message: Any, **how: Unpack[AskingChild]
     ) -> Coroutine[Any, Any, Any]:
         """Ask one actor.
 
@@ -106,7 +99,7 @@ class Orchestration(Protocol):
     @overload
     def sequence(
         self,
-        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
+        asks: Iterable[tuple[Target[M] | str, Query[Any, R, Any]]],
         **how: Unpack[AskingSeveral],
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
@@ -121,14 +114,7 @@ class Orchestration(Protocol):
     def sequence(
         self, asks: Iterable[tuple[Any, Any]], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]: ...
-    def sequence(
-        self,
-        asks: Any,
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, list[Any]]:
+    def sequence(self, asks: Any, **how: Unpack[AskingSeveral]) -> Coroutine[Any, Any, list[Any]]:
         """Ask several actors concurrently. The first failure interrupts the other asks.
 
         Args:
@@ -147,10 +133,7 @@ class Orchestration(Protocol):
 
     @overload
     def traverse(  # type: ignore[overload-overlap]
-        self,
-        inputs: Iterable[Query[M, R, Any]],
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        **how: Unpack[AskingSeveral],
+        self, inputs: Iterable[Query[M, R, Any]], target: Target[M], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[R]]: ...
     @overload
     def traverse(
@@ -161,10 +144,7 @@ class Orchestration(Protocol):
     ) -> Coroutine[Any, Any, list[TaskResult[Out]]]: ...
     @overload
     def traverse(
-        self,
-        inputs: Iterable[M],
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        **how: Unpack[AskingSeveral],
+        self, inputs: Iterable[M], target: Target[M], **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]: ...
     @overload
     def traverse(
@@ -175,13 +155,7 @@ class Orchestration(Protocol):
         self, inputs: Iterable[object], target: str, **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]: ...
     def traverse(
-        self,
-        inputs: Any,
-        target: Any,
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, inputs: Any, target: Any, **how: Unpack[AskingSeveral]
     ) -> Coroutine[Any, Any, list[Any]]:
         """Send several messages concurrently to one target.
 
@@ -205,9 +179,7 @@ class Orchestration(Protocol):
 
     @overload
     def race(
-        self,
-        asks: Iterable[tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]]],
-        **how: Unpack[Asking],
+        self, asks: Iterable[tuple[Target[M] | str, Query[Any, R, Any]]], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def race(
@@ -246,8 +218,8 @@ class Orchestration(Protocol):
     @overload
     def zip(
         self,
-        a: tuple[Callable[[], Actor[M]] | ActorRef[M], Query[M, R, Any]],
-        b: tuple[Callable[[], Actor[M2]] | ActorRef[M2], Query[M2, R2, Any]],
+        a: tuple[Target[M], Query[M, R, Any]],
+        b: tuple[Target[M2], Query[M2, R2, Any]],
         **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
@@ -260,8 +232,8 @@ class Orchestration(Protocol):
     @overload
     def zip(
         self,
-        a: tuple[Callable[[], Actor[M]] | ActorRef[M] | str, Query[Any, R, Any]],
-        b: tuple[Callable[[], Actor[M2]] | ActorRef[M2] | str, Query[Any, R2, Any]],
+        a: tuple[Target[M] | str, Query[Any, R, Any]],
+        b: tuple[Target[M2] | str, Query[Any, R2, Any]],
         **how: Unpack[Asking],
     ) -> Coroutine[Any, Any, tuple[R, R2]]: ...
     @overload
@@ -289,10 +261,7 @@ class Orchestration(Protocol):
 
     @overload
     def stream(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: Query[M, list[T], Any],
-        **how: Unpack[StreamingChild],
+        self, target: Target[M], message: Query[M, list[T], Any], **how: Unpack[StreamingChild]
     ) -> ReplyIterator[T]: ...
     @overload
     def stream(
@@ -300,10 +269,7 @@ class Orchestration(Protocol):
     ) -> ReplyIterator[StreamItem[Out]]: ...
     @overload
     def stream(
-        self,
-        target: Callable[[], Actor[M]] | ActorRef[M],
-        message: M,
-        **how: Unpack[StreamingChild],
+        self, target: Target[M], message: M, **how: Unpack[StreamingChild]
     ) -> ReplyIterator[Any]: ...
     @overload
     def stream(
@@ -314,14 +280,7 @@ class Orchestration(Protocol):
         self, target: str, message: object, **how: Unpack[Streaming]
     ) -> ReplyIterator[Any]: ...
     def stream(
-        self,
-        target: Any,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        credits: int = 16,  # noqa: A002 - the field's word
-        options: SendOptions | None = None,
+        self, target: Any, message: Any, **how: Unpack[StreamingChild]
     ) -> ReplyIterator[Any]:
         """Ask one actor whose handler is an async generator, and iterate over its items.
 

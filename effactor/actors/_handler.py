@@ -244,8 +244,7 @@ def _messages(where: str, cls: type[Any], function: Any, mark: Mark) -> dict[typ
                 f"@handler: {where} states the priority of {message_type.__name__} twice, "
                 f"{mark.priority} and {priority}; leave one of them out"
             )
-        if mark.priority is not None:
-            found[message_type] = mark.priority
+        found[message_type] = priority if mark.priority is None else mark.priority
     if mark.topic is not None:
         left = [each for each in mark.topic.classes if not issubclass(each, tuple(found))]
         if left:

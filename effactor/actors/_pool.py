@@ -9,8 +9,7 @@ from typing_extensions import override
 
 from effactor._arguments import count
 from effactor.actors._actor import Actor
-from effactor.actors._stopping import StopMode, StopPolicy
-from effactor.actors._supervision import OneForOneStrategy, a_strategy
+from effactor.actors._supervision import OneForOneStrategy, StopMode, StopPolicy, a_strategy
 from effactor.programs._operation import check_spawn
 from effactor.programs._typevars import M
 

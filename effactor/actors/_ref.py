@@ -35,9 +35,9 @@ from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
-from effactor.actors._remote_address import remote_address
 from effactor.errors import UnboundRef
-from effactor.programs._typevars import E, In, Out, R, T
+from effactor.programs._operation import remote_address
+from effactor.programs._typevars import E, In, Out, R, T, T_co
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -52,7 +52,6 @@ if TYPE_CHECKING:
     from effactor.programs._replies import Replies
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
-T_co = TypeVar("T_co", covariant=True)
 
 StopManner = Literal["graceful", "current", "now"]
 

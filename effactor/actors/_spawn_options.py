@@ -9,8 +9,8 @@ from typing import Any, TypedDict, final
 
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
+from effactor.actors._envelope import Middleware
 from effactor.actors._mailboxes import Mailbox
-from effactor.actors._middleware import Middleware
 
 
 def overlap(where: str, reentrant: Any, concurrency: Any) -> float | None:

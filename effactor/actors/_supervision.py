@@ -1,4 +1,4 @@
-"""Supervision strategies: whether a failed actor is restarted, how often, and after what delay.
+"""When actors restart and stop: supervision strategies, stop policies and modes of shutdown.
 
 As in Erlang and Akka, the parent's strategy decides what happens to a failed child. The strategy
 maps the error to a `Directive`. It also limits the restarts, and selects the siblings that restart
@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, ClassVar, Final, cast
+from typing import Any, ClassVar, Final, Literal, cast, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_plain, check_type, count, number
+from effactor._arguments import check_choice, check_plain, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import is_one_of
 from effactor.schedules._schedule import Schedule
@@ -105,8 +105,8 @@ class SupervisorStrategy:
             # A copy: the caller's dict may change, a value must not.
             object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
         expected = "a function of the exception, or a mapping such as {OSError: Directive.STOP}"
-        check_type(name, "decider", decider, Mapping | Callable, expected)
-        check_plain(name, "decider", decider, "; it must return a Directive")
+        check_type(name, "decider", self.decider, Mapping | Callable, expected)
+        check_plain(name, "decider", self.decider, "; it must return a Directive")
         expected = "a Schedule such as exponential(0.1)"
         check_type(name, "backoff", self.backoff, Schedule | None, expected)
 
@@ -228,3 +228,92 @@ def _checked(name: str, table: Table) -> dict[type[Any], Directive]:
                 f"Directive.RESTART, got {quoted(directive)}"
             )
     return dict(table)
+
+
+class StopMode(Enum):
+    """The stop policies without parameters."""
+
+    NEVER = "never"
+    """The actor never stops by itself."""
+
+    ONE_TIME = "one_time"
+    """Stop after the first message."""
+
+
+@dataclass(frozen=True, slots=True)
+class AfterMessage:
+    """Stop the actor after it has handled a message equal to this one.
+
+    Attributes:
+        message: The message.
+    """
+
+    message: Any
+
+
+@dataclass(frozen=True, slots=True)
+class AfterIdle:
+    """Stop the actor after it has received no message for some time.
+
+    Attributes:
+        seconds: The time without a message, greater than 0.
+    """
+
+    seconds: float
+
+    def __post_init__(self) -> None:
+        """Check the field.
+
+        Raises:
+            ValueError: If `seconds` is not greater than 0, or not finite.
+        """
+        number("AfterIdle", "seconds", self.seconds, above=True)
+
+
+StopPolicy = StopMode | AfterMessage | AfterIdle
+
+ShutdownManner = Literal["now", "after_current", "drain"]
+
+_MANNERS: Final = ("now", "after_current", "drain")
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class When:
+    """A shutdown mode that waits until a condition is true: `system.shutdown(When(...))`.
+
+    Attributes:
+        condition: A function without arguments, `def` or `async def`. It is called at once and then
+            repeatedly. If it raises, `shutdown` raises the exception and the system continues.
+        then: The shutdown mode to use when the condition is true.
+        poll: Seconds between two calls of *condition*, greater than 0.
+    """
+
+    condition: Callable[[], bool | Awaitable[bool]]
+    then: ShutdownManner = "drain"
+    poll: float = 0.05
+
+    def __post_init__(self) -> None:
+        """Check the fields.
+
+        Raises:
+            ValueError: If *then* is not a shutdown mode, or *poll* is not greater than 0.
+        """
+        expected, hint = "a function without arguments", "; write When(lambda: ...)"
+        check_type("When", "condition", self.condition, Callable, expected, hint)
+        check_choice("When", "then", self.then, _MANNERS)
+        number("When", "poll", self.poll, above=True)
+
+
+ShutdownMode = ShutdownManner | When
+"""How a system shuts down; `system.shutdown` explains each."""
+
+
+def check_shutdown_mode(mode: object) -> None:
+    """Check a shutdown mode."""
+    if mode not in _MANNERS and not isinstance(mode, When):
+        hint = "; write When(condition)" if callable(mode) else ""
+        raise ValueError(
+            'shutdown: mode must be "drain", "after_current", "now" or a When(condition), '
+            f"got {quoted(mode)}{hint}"
+        )

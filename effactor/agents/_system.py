@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.actors._ref import ActorRef
     from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._stopping import ShutdownMode
+    from effactor.actors._supervision import ShutdownMode
     from effactor.agents._agent import AgentCard
     from effactor.agents._task import Assignment
     from effactor.flow._flow import Flow

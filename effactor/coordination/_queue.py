@@ -13,12 +13,12 @@ from heapq import heapify, heappop, heappush
 from operator import not_
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
-from effactor.coordination._handle import Handle
+from effactor.coordination._handle import Handle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
@@ -26,8 +26,6 @@ from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-
-W = TypeVar("W")
 
 
 class Entry(NamedTuple):

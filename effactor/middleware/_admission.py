@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import OrderedDict
+from dataclasses import dataclass
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
 
@@ -16,7 +17,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import quoted
-from effactor.actors._middleware import Middleware
+from effactor.actors._envelope import Middleware
 from effactor.errors import MessageDropped, Unhandled, is_one_of
 from effactor.programs._structure import a_function
 from effactor.schedules._schedule import Schedule
@@ -24,7 +25,7 @@ from effactor.schedules._schedule import Schedule
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._middleware import MiddlewareContext, Next
+    from effactor.actors._envelope import MiddlewareContext, Next
     from effactor.actors._ref import ActorRef
 
 
@@ -34,14 +35,12 @@ IDEMPOTENCY_KEY: Final = "idempotency-key"
 _ABSENT: Final[Any] = object()
 
 
+@dataclass(slots=True)
 class _Memory:
     """What one actor has done, by key: the latest successes, and what is under way."""
 
-    __slots__ = ("replies", "running")
-
-    def __init__(self) -> None:
-        self.replies: OrderedDict[Any, Any] = OrderedDict()
-        self.running: dict[Any, asyncio.Future[None]] = {}
+    replies: OrderedDict[Any, Any]
+    running: dict[Any, asyncio.Future[None]]
 
 
 @final
@@ -100,7 +99,7 @@ class RetryMiddleware(Middleware):
         except TypeError:
             # The sender's mistake, for which the actor must not be restarted.
             ctx.drop(f"its idempotency key must be hashable, got {quoted(key)}")
-        memory = self._memories.setdefault(ctx.actor_ref, _Memory())
+        memory = self._memories.setdefault(ctx.actor_ref, _Memory(OrderedDict(), {}))
         # Handlers may overlap: another of this key may be under way.
         while (running := memory.running.get(key)) is not None:
             await asyncio.shield(running)

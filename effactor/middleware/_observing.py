@@ -17,13 +17,13 @@ from typing_extensions import override
 
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
-from effactor.actors._middleware import Middleware
+from effactor.actors._envelope import Middleware
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
-    from effactor.actors._middleware import MiddlewareContext, Next
+    from effactor.actors._envelope import MiddlewareContext, Next
     from effactor.actors._ref import ActorRef
 
 

@@ -10,13 +10,14 @@ from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail,
 # isort: split
 from effactor.programs._conversions import catch, from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
-from effactor.programs._durability import Again, Signal, free_signal, step_key
 from effactor.programs._effects import Effect, Handling, handle, on, perform
 from effactor.programs._environment import (
+    Again,
     Call,
     Log,
     Now,
     Random,
+    Signal,
     Sleep,
     Uuid,
     buggify,
@@ -24,8 +25,10 @@ from effactor.programs._environment import (
     free_log,
     free_now,
     free_random,
+    free_signal,
     free_sleep,
     free_uuid,
+    step_key,
 )
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._lifecycle import (

@@ -187,11 +187,12 @@ class Handler(Generic[F, R]):
         Raises:
             TypeError: If *function* cannot be called, or is asynchronous.
         """
-        return Handling(((self.effect, _answering(self.where, self.effect, function)),))
+        _check_function(self.where, self.effect, function)
+        return Handling(((self.effect, function),))
 
 
-def _answering(where: str, effect: type[Any], function: Any) -> Callable[[Any], Any]:
-    """Return *function* if it can be a handler of *effect*."""
+def _check_function(where: str, effect: type[Any], function: Any) -> None:
+    """Check that *function* can be a handler of *effect*."""
     name = effect.__name__
     if structure.is_program(function) or not callable(function):
         raise TypeError(
@@ -210,8 +211,6 @@ def _answering(where: str, effect: type[Any], function: Any) -> Callable[[Any], 
             f"{where}: the function for {name} must return a result or a Program, got the "
             f"generator function {own}: decorate it with @program"
         )
-    answering: Callable[[Any], Any] = function
-    return answering
 
 
 def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, Any]]]:

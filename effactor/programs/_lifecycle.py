@@ -8,9 +8,15 @@ from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
-from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT, props
-from effactor.programs._operation import Operation, R_co, a_ref, check_spawn, check_stop_mode
+from effactor.programs._operation import (
+    Operation,
+    R_co,
+    a_ref,
+    check_spawn,
+    check_stop_mode,
+    remote_address,
+)
 from effactor.programs._typevars import E_co, M
 
 if TYPE_CHECKING:

@@ -1,16 +1,20 @@
-"""`Operation`, the base class of all operations, and the checks of their arguments."""
+"""`Operation`, the base class of all operations; the checks of their arguments; names in texts."""
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Self
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
+from uuid import UUID
 
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, check_type
-from effactor._quoting import quoted
-from effactor.programs._program import Program
+from effactor._quoting import error_text, one_line, quoted
+from effactor.programs._program import Block, Named, Program
+from effactor.programs._structure import in_words
 from effactor.programs._typevars import E_co
 
 # With a default, so that a handler can annotate its argument as `Ask`.
@@ -115,3 +119,79 @@ def check_spawn(
     raise ValueError(
         f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
     )
+
+
+_DEPTH: Final = 100  # names are made often, and a program may be thousands of nodes deep
+
+
+def name_of(program: Any) -> str:
+    """Return the name of a program: from `named` or its do-block, else its innermost operation."""
+    for _ in range(_DEPTH):
+        if isinstance(program, Named):
+            return program.name.replace("/", "|")
+        if isinstance(program, Block):
+            return program.function.__qualname__.rpartition(".")[2]
+        source = getattr(program, "source", None)
+        if source is None:
+            break
+        program = source
+    return in_words(program.__class__).replace(" ", "_")
+
+
+def shown(value: object, width: int = 120) -> str:
+    """Return the text of a value: one line of at most *width*, without memory addresses."""
+    if isinstance(value, BaseException):
+        return error_text(value, width)
+    if isinstance(value, datetime | UUID):
+        return str(value)
+    if isinstance(value, Operation):
+        return one_line(value.describe(), width)
+    if callable(value) and hasattr(value, "__qualname__"):
+        return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
+    return quoted(value, width)
+
+
+_WIDTH: Final = 60  # of a callable object's repr
+
+
+def name_of_function(function: Any) -> str:
+    """Return the name of a function, with its class; `lambda`; or the repr of a callable object."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    name = getattr(function, "__qualname__", None)
+    if not isinstance(name, str):
+        return shown(function, _WIDTH)
+    return "lambda" if name.endswith("<lambda>") else name.rpartition("<locals>.")[2]
+
+
+class RemoteAddress(NamedTuple):
+    """The parts of an address.
+
+    Attributes:
+        server: Host and port of the server that connects the processes.
+        system: Name of the actor's system.
+        path: The actor's path in that system, such as `/inventory`.
+    """
+
+    server: str
+    system: str
+    path: str
+
+
+def remote_address(path: str) -> RemoteAddress | None:
+    """Take the path of an actor apart; return None if it is in this process."""
+    scheme, is_remote, rest = path.partition("://")
+    if not is_remote:
+        return None
+    server, *segments = rest.split("/")
+    port = server.rpartition("]")[2].partition(":")[2] or "0"
+    if "@" in server or "password=" in rest or not port.isdigit():
+        raise ValueError(
+            "the address of an actor must not contain credentials, and its port must be a number: "
+            "write redis://host/..., and give the credentials to the system's RedisBroker"
+        )
+    if scheme != "redis" or len(segments) < 2 or not all(segments) or not server:  # noqa: PLR2004
+        like = "'redis://host/shop/inventory'"
+        raise ValueError(f"the address of an actor must look like {like}, got {quoted(path)}")
+    system, *actor = segments
+    return RemoteAddress(server, system, f"/{'/'.join(actor)}")

@@ -8,6 +8,9 @@ programs can be compared, written and pickled before they run.
 Do not assign to the fields of a node; `_structure` has their design.
 """
 
+# pyright: reportInvalidTypeVarUse=false
+# That is for the overload of `refine`, whose type variables may stay unsolved.
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
@@ -231,13 +234,10 @@ class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
         return ExitOf(self)
 
     # One parameter a class: mypy would join the classes of `*defects` to a common base.
+    # Both checkers drop the type variable of a class that is left out from the union.
     @overload
     def refine(
-        self,
-        a: type[X],
-        b: type[X2] = ...,
-        c: type[X3] = ...,
-        /,  # pyright: ignore[reportInvalidTypeVarUse]
+        self, a: type[X], b: type[X2] = ..., c: type[X3] = ..., /
     ) -> Program[A_co, E_co | X | X2 | X3, F_co]: ...
     @overload
     def refine(self, *defects: type[X]) -> Program[A_co, E_co | X, F_co]: ...

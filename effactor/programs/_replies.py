@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
 
 from returns.maybe import Maybe, Some
-from typing_extensions import TypeVar, Unpack, override
+from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._operation import Operation, R_co, a_ref, check_options
-from effactor.programs._typevars import E2, E, E_co, M, T
+from effactor.programs._typevars import E2, E, E_co, M, T, T_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
 
-T_co = TypeVar("T_co", covariant=True)
 
 CREDITS = 16
 """The default number of items that a handler produces in advance."""

@@ -6,6 +6,7 @@ and `Now` and `Random` if the schedule needs them. The state of a schedule belon
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Never
 
 from typing_extensions import override
@@ -101,22 +102,17 @@ class _Rounds:
 
         def ended(given: Any) -> Program[Any, Any, Any]:
             if asked is None:
-                return self._draw(state, given, 0.0, None)
-            return FlatMap(Now(), lambda now: timed(given, now))
-
-        def timed(given: Any, now: datetime) -> Program[Any, Any, Any]:
+                return draw(given, 0.0, None)
             # The time of day may be set back; the delay has been waited for certain.
-            passed = max(delay, (now - asked).total_seconds()) if asked else delay
-            return self._draw(state, given, elapsed + passed, now)
+            return FlatMap(
+                Now(), lambda now: draw(given, max(delay, (now - asked).total_seconds()), now)
+            )
+
+        def draw(given: Any, passed: float, now: datetime | None) -> Program[Any, Any, Any]:
+            ask = partial(self._ask, state, given, elapsed + passed, now)
+            return FlatMap(Random(), ask) if self.schedule.needs_chance else ask(0.0)
 
         return self.one(ended)
-
-    def _draw(
-        self, state: Any, given: Any, elapsed: float, now: datetime | None
-    ) -> Program[Any, Any, Any]:
-        if not self.schedule.needs_chance:
-            return self._ask(state, given, elapsed, now, 0.0)
-        return FlatMap(Random(), lambda chance: self._ask(state, given, elapsed, now, chance))
 
     def _ask(
         self, state: Any, given: Any, elapsed: float, now: datetime | None, chance: float

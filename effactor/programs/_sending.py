@@ -20,10 +20,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
+    from effactor.actors._context import AnAgent, Target
     from effactor.actors._envelope import Asking, SendOptions
     from effactor.actors._message import Query
     from effactor.actors._ref import ActorRef
-    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.agents._task import Task, TaskResult
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
 
@@ -104,22 +105,18 @@ class Tell(Operation[None]):
 # A message may declare a reply or not: the overloads overlap, and the first wins.
 @overload
 def free_ask(  # type: ignore[overload-overlap]
-    target: ActorRef[M] | Callable[[], Actor[M]], message: Query[M, R, E], **how: Unpack[Asking]
+    target: Target[M], message: Query[M, R, E], **how: Unpack[Asking]
 ) -> Program[R, AskFailed | E]: ...
 
 
 @overload
 def free_ask(
-    target: ActorRef[Assignment[In, Out]] | Callable[[], Actor[Assignment[In, Out]]],
-    message: Task[In],
-    **how: Unpack[Asking],
+    target: AnAgent[In, Out], message: Task[In], **how: Unpack[Asking]
 ) -> Program[TaskResult[Out], AskFailed]: ...
 
 
 @overload
-def free_ask(
-    target: ActorRef[M] | Callable[[], Actor[M]], message: M, **how: Unpack[Asking]
-) -> Program[Any, AskFailed]: ...
+def free_ask(target: Target[M], message: M, **how: Unpack[Asking]) -> Program[Any, AskFailed]: ...
 
 
 def free_ask(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import inspect
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, cast, overload
+from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, overload
 
 from typing_extensions import TypeIs, TypeVar, override
 
@@ -119,12 +119,6 @@ def is_need(value: object) -> TypeIs[Needs[Any]]:
     return isinstance(value, Needs)
 
 
-def _service_class(where: str, service: Any) -> type[Any]:
-    """Return *service* if it is a class."""
-    check_type(where, "service", service, type, "a class")
-    return cast("type[Any]", service)
-
-
 # mypy does not take abstract classes and protocols for a `type[S]`, and pyright does
 # not see what calling an `AbstractClass` returns: each has the overload that it needs.
 @overload
@@ -141,7 +135,8 @@ def service(service: Any, /) -> Any:
         A program that returns the implementation from the nearest matching `provide`. Its type
         contains `Needs[...]` until there is a `provide`.
     """
-    asked: Perform[Any, Any] = Perform(Needs(_service_class("service", service)))
+    check_type("service", "service", service, type, "a class")
+    asked: Perform[Any, Any] = Perform(Needs(service))
     return asked
 
 
@@ -200,7 +195,8 @@ def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
             f"provide: one implementation, or a class and its implementation, got {len(given)} "
             "arguments; provide several services by nesting or in handle(provide(...), ...)"
         )
-    declared, implementation = _service_class("provide", given[0]), given[1]
+    declared, implementation = given
+    check_type("provide", "service", declared, type, "a class")
     try:
         fits = isinstance(implementation, declared)
     except TypeError:  # a protocol that cannot be checked at run time

@@ -314,11 +314,9 @@ def render(root: object) -> str:
             return "..."
         parts: list[str] = []
         for name, content in fields(value):
-            if name in {"args", "kwargs"} and not content:
-                continue
-            if name in {"options", "props"} and content in _UNSAID:
-                continue
-            parts.append(f"{name}={one(content, depth + 1)}")
+            is_empty = name in {"args", "kwargs"} and not content
+            if not is_empty and not (name in {"options", "props"} and content in _UNSAID):
+                parts.append(f"{name}={one(content, depth + 1)}")
         return f"{type(value).__name__}({', '.join(parts)})"
 
     return one(root, 0)

@@ -36,5 +36,6 @@ T = TypeVar("T")
 V = TypeVar("V")
 
 A_co = TypeVar("A_co", covariant=True)
+T_co = TypeVar("T_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True, default=Never)
 F_co = TypeVar("F_co", covariant=True, default=Never)

@@ -50,17 +50,13 @@ class Recurs(Schedule[object]):
 
 @dataclass(frozen=True, slots=True)
 class Spaced(Schedule[object]):
-    """Continue after a constant delay. There is no state."""
+    """Continue after a constant delay. The state does not change."""
 
     seconds: float
 
     @override
-    def begin(self) -> None:
-        return None
-
-    @override
-    def decide(self, state: None, given: object, elapsed: float, chance: float) -> Decision:
-        return Decision(float(self.seconds), None)
+    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+        return Decision(float(self.seconds), state)
 
     @override
     def __repr__(self) -> str:
@@ -77,10 +73,6 @@ class Fixed(Schedule[object]):
     @override
     def needs_time(self) -> bool:
         return True
-
-    @override
-    def begin(self) -> int:
-        return 0
 
     @override
     def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
@@ -109,10 +101,6 @@ class Exponential(Schedule[object]):
     @override
     def needs_chance(self) -> bool:
         return self.jitter > 0
-
-    @override
-    def begin(self) -> int:
-        return 0
 
     @override
     def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:

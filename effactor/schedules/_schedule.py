@@ -73,9 +73,9 @@ class Schedule(Generic[In_contra]):
         """Return the initial state.
 
         Returns:
-            The state.
+            The state; 0, unless a subclass defines another.
         """
-        raise NotImplementedError
+        return 0
 
     def decide(
         self, state: Any, given: In_contra, elapsed: float, chance: float

@@ -18,10 +18,9 @@ from effactor.stream_agents._attempts import Attempts, OutOfOrder
 from effactor.stream_agents._clocks import UNKNOWN
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
+from effactor.streams._event_time import part_of
 from effactor.streams._sources import Wait
-from effactor.streams._steps import Map
-from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
-from effactor.streams._windows import part_of
+from effactor.streams._stream import HANDLED, Map, Running, Stream, a_plain_function, unacknowledged
 from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:

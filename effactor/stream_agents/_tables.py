@@ -24,7 +24,7 @@ from effactor.stream_agents._changes import Changes, current
 from effactor.stream_agents._keys import check_key_type
 from effactor.stream_agents._stores import NONE, Entry, Store, can_change
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
-from effactor.streams._windows import LONGEST, Windows
+from effactor.streams._event_time import LONGEST, Windows
 from effactor.topics._topic import Key, topic
 
 if TYPE_CHECKING:

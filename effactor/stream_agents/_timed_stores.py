@@ -23,14 +23,14 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.stream_agents._stores import Entry, Store, Write
-from effactor.streams._windows import moment
+from effactor.streams._event_time import moment
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.stream_agents._changes import Changes
     from effactor.stream_agents._intake import Intake
-    from effactor.streams._windows import Windows
+    from effactor.streams._event_time import Windows
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System
 

@@ -17,8 +17,7 @@ from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import a_program, slotted
 from effactor.programs._typevars import A_co, E_co, F_co
-from effactor.streams._steps import After, Applying, one_by_one
-from effactor.streams._stream import Running, Stream, unacknowledged
+from effactor.streams._stream import After, Applying, Running, Stream, one_by_one, unacknowledged
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator

@@ -16,8 +16,7 @@ from effactor.actors._ref import ActorRef
 from effactor.coordination._queue import Queue
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_call
-from effactor.programs._names import shown
-from effactor.programs._operation import InternalOperation
+from effactor.programs._operation import InternalOperation, shown
 from effactor.programs._program import Composite, Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._sending import free_tell
@@ -253,11 +252,8 @@ def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
         return partial(free_tell, sink)
     if isinstance(sink, Queue):
         return sink.put
-    if callable(sink):
-        return partial(free_call, sink)
-    raise TypeError(
-        f"to: sink must be a Topic, an ActorRef, a Queue or a function, got {quoted(sink)}"
-    )
+    check_type("to", "sink", sink, Callable, "a Topic, an ActorRef, a Queue or a function")
+    return partial(free_call, sink)
 
 
 @slotted

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
 from effactor.streams import every, received, stream_of
-from effactor.streams._joins import Pairs
+from effactor.streams._event_time import Pairs
 from effactor.topics import topic
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from worlds import World
 
     from effactor import ActorSystem
-    from effactor.streams._joins import How
+    from effactor.streams._event_time import How
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

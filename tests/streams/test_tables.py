@@ -19,7 +19,7 @@ from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, hopping, tumbling
 from effactor.stream_agents._changes import Changes, last_entries, origin_of
 from effactor.stream_agents._tables import Tables
-from effactor.streams._joins import Both
+from effactor.streams._event_time import Both
 from effactor.topics import topic
 from effactor.topics._broker import Batch, Output
 from effactor_interpreters.runtime.system.actor_system import system_of

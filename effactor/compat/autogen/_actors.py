@@ -17,8 +17,7 @@ from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
-from effactor.actors._stopping import AfterIdle
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy
 from effactor.actors._virtual import VirtualId
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import HANDLING, AgentInstantiationContext, Delivery
@@ -31,8 +30,8 @@ from effactor_interpreters.runtime.virtual.activation import Activation, Activat
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-    from effactor.actors._middleware import Middleware
-    from effactor.actors._stopping import ShutdownMode
+    from effactor.actors._envelope import Middleware
+    from effactor.actors._supervision import ShutdownMode
     from effactor.compat.autogen._contexts import CancellationToken
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId

@@ -13,7 +13,7 @@ from typing_extensions import TypeVar
 from effactor._arguments import check_type
 from effactor._quoting import error_text, quoted
 from effactor.actors._envelope import SendOptions
-from effactor.actors._stopping import When
+from effactor.actors._supervision import When
 from effactor.compat.autogen._actors import Actors, Agents, settle
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import (
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
 
     from opentelemetry.trace import TracerProvider
 
-    from effactor.actors._middleware import Middleware
-    from effactor.actors._stopping import ShutdownMode
+    from effactor.actors._envelope import Middleware
+    from effactor.actors._supervision import ShutdownMode
     from effactor.compat.autogen._ids import Subscription
     from effactor.compat.autogen._observer import MessageSerializer
 

@@ -20,8 +20,7 @@ from effactor._fields import names_of
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import unaliased
 from effactor.actors._ref import ActorRef
-from effactor.programs._durability import Signal
-from effactor.programs._environment import Call, answer_keys
+from effactor.programs._environment import Call, Signal, answer_keys
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.signals import Abandoned, Mark, OperationFailed

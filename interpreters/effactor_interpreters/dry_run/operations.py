@@ -17,7 +17,7 @@ from effactor._quoting import class_of
 from effactor._type_hints import arguments_of, named
 from effactor.actors._message import TaskMessage, declared
 from effactor.actors._ref import ActorRef
-from effactor.coordination._deferred import DeferredGet
+from effactor.coordination._handle import DeferredGet
 from effactor.errors import (
     ActorNotFound,
     AskFailed,
@@ -27,7 +27,7 @@ from effactor.errors import (
     is_one_of,
 )
 from effactor.programs._effects import Effect, Perform
-from effactor.programs._names import shown
+from effactor.programs._operation import shown
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.programs._sending import (
     Become,

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
 from effactor._quoting import class_of, error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
-from effactor.programs._durability import Again
+from effactor.programs._environment import Again
 from effactor.programs._exits import Interrupted, Succeeded
 from effactor_interpreters.durable.machine import Event, Machine
 from effactor_interpreters.durable.performer import LOG, UnknownClassError, error_of

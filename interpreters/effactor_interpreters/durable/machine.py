@@ -26,8 +26,8 @@ from typing_extensions import override
 from effactor._quoting import class_of, quoted
 from effactor.errors import NoInterpreter, RunStuck, Undecodable
 from effactor.programs import _environment as environment
-from effactor.programs._durability import Signal, current_key
 from effactor.programs._effects import Perform
+from effactor.programs._environment import Signal, current_key
 from effactor.programs._exits import Succeeded
 from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell

@@ -14,9 +14,8 @@ from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
 from effactor.actors._virtual import ROOT
 from effactor.errors import HandlerFailed, MailboxFull, StoreFailed, Undecodable, UnhandledEffect
-from effactor.programs._durability import current_key
 from effactor.programs._effects import Perform, effect_class
-from effactor.programs._environment import free_call
+from effactor.programs._environment import current_key, free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure

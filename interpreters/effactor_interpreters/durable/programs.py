@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.coordination._handle import Handle
-    from effactor.programs._durability import Again
+    from effactor.programs._environment import Again
     from effactor.programs._program import Program
     from effactor_interpreters.storage.values import Values
 

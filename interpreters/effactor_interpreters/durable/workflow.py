@@ -31,7 +31,7 @@ from temporalio.exceptions import ApplicationError
 
 from effactor._quoting import quoted
 from effactor.errors import RunStuck, Undecodable, Unencodable
-from effactor.programs._durability import Again
+from effactor.programs._environment import Again
 from effactor.programs._exits import Died
 from effactor_interpreters.durable.driver import ending, report_unread
 from effactor_interpreters.durable.machine import Event, Machine

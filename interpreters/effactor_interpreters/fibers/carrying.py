@@ -26,10 +26,8 @@ from typing_extensions import override
 
 from effactor._arguments import check_type
 from effactor._quoting import class_of
-from effactor.programs._durability import current_key
-from effactor.programs._environment import Call
-from effactor.programs._names import name_of, name_of_function
-from effactor.programs._operation import Operation
+from effactor.programs._environment import Call, current_key
+from effactor.programs._operation import Operation, name_of, name_of_function
 from effactor.programs._program import ExitOf, Lash, Named
 from effactor.programs._retries import Retry
 from effactor.programs._sending import Ask, AskEphemeral

@@ -13,14 +13,16 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
-from effactor.coordination._deferred import DeferredComplete, DeferredGet, DeferredIsDone
-from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
-from effactor.coordination._semaphore import (
+from effactor.coordination._handle import (
+    DeferredComplete,
+    DeferredGet,
+    DeferredIsDone,
     SemaphoreAcquire,
     SemaphoreAvailable,
     SemaphoreRelease,
     counted,
 )
+from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
 from effactor.programs._exits import FailedWith
 from effactor_interpreters.fibers.signals import OperationFailed
 
@@ -28,11 +30,9 @@ if TYPE_CHECKING:
     from collections import OrderedDict
     from collections.abc import Callable
 
-    from effactor.coordination._deferred import DeferredRules
-    from effactor.coordination._handle import Handle
+    from effactor.coordination._handle import DeferredRules, Handle, SemaphoreRules
     from effactor.coordination._queue import Entry, QueueRules
-    from effactor.coordination._semaphore import SemaphoreRules
-    from effactor.programs._durability import Signal
+    from effactor.programs._environment import Signal
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -35,6 +35,7 @@ Rejected:
 from __future__ import annotations
 
 import itertools
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol
 
 from effactor._quoting import quoted
@@ -108,61 +109,37 @@ class Deadline(NamedTuple):
     reaches: bool  # whether the deadline's own interrupt reaches the fiber
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Fiber:
-    """One run of one program, or of one branch of it."""
+    """One run of one program, or of one branch of it. It is made without a start.
 
-    __slots__ = (
-        "_resumption",
-        "_serial",
-        "deadline",
-        "effects",
-        "frames",
-        "instead",
-        "interrupted",
-        "lender",
-        "masked",
-        "on_end",
-        "outcome",
-        "overtaken",
-        "owner",
-        "parent",
-        "pending",
-        "scope",
-        "since",
-        "spawn_scope",
-        "table",
-        "within",
-    )
+    *owner* is on whose behalf it runs: a `VirtualOwner`, or an actor or a run of the runtime.
+    Each has `description`, `wake`, `run_fiber`, `out_of_fuel`, `clock` and `call_later`, as
+    `VirtualOwner` describes them. The table may need more of it.
+    """
+
+    table: dict[type[Any], Callable[[Any, Fiber], Any]]
+    owner: Any
+    outcome: Exit[Any, Any] | None = None  # how it ended; None while it runs
+    pending: Pending | None = None  # what it waits for; None while it runs
+    since: float | None = None  # when that wait began, in an actor system; for `dump`
+    on_end: Callable[[Exit[Any, Any]], None] | None = None  # gets its exit
+    within: tuple[str, ...] = ()  # the `named` programs around it, outermost first
+    parent: Fiber | None = None  # who started it; None for the first one of a run
+    scope: Scope | None = None  # what is to end with it
+    lender: Fiber | None = None  # whose scope it uses instead of its own
+    spawn_scope: Scope | None = None  # of the innermost `scoped`: stops actors
+    deadline: Deadline | None = None  # when it must have ended
+    effects: Any = None  # handlers of effects and operations, linked: (table, next)
+    instead: Any = None  # a program to evaluate in place of an operation
+    frames: Frame = None  # what is left to do, while it does not run
+    interrupted: bool = False
+    overtaken: list[BaseException] | None = None  # defects that an interrupt has replaced
+    masked: int = 0  # in how many uninterruptible programs it is
+    _serial: int | None = None
+    _resumption: tuple[int, Any] = (SUCCESS, None)
 
     entries: ClassVar[Entries] = ENTRIES
-
-    def __init__(self, table: dict[type[Any], Callable[[Any, Fiber], Any]], owner: Any) -> None:
-        """Make a fiber, without a start.
-
-        *owner* is on whose behalf it runs: a `VirtualOwner`, or an actor or a run of the runtime.
-        Each has `description`, `wake`, `run_fiber`, `out_of_fuel`, `clock` and `call_later`, as
-        `VirtualOwner` describes them. The table may need more of it.
-        """
-        self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = table
-        self.owner: Any = owner
-        self.outcome: Exit[Any, Any] | None = None  # how it ended; None while it runs
-        self.pending: Pending | None = None  # what it waits for; None while it runs
-        self.since: float  # when that wait began, in an actor system; for `dump`
-        self.on_end: Callable[[Exit[Any, Any]], None] | None = None  # gets its exit
-        self.within: tuple[str, ...] = ()  # the `named` programs around it, outermost first
-        self.parent: Fiber | None = None  # who started it; None for the first one of a run
-        self.scope: Scope | None = None  # what is to end with it
-        self.lender: Fiber | None = None  # whose scope it uses instead of its own
-        self.spawn_scope: Scope | None = None  # of the innermost `scoped`: stops actors
-        self.deadline: Deadline | None = None  # when it must have ended
-        self.effects: Any = None  # handlers of effects and operations, linked: (table, next)
-        self.instead: Any = None  # a program to evaluate in place of an operation
-        self.frames: Frame = None  # what is left to do, while it does not run
-        self.interrupted: bool = False
-        self.overtaken: list[BaseException] | None = None  # defects that an interrupt has replaced
-        self.masked: int = 0  # in how many uninterruptible programs it is
-        self._serial: int | None = None
-        self._resumption: tuple[int, Any] = (SUCCESS, None)
 
     # ------------------------------------------------------------ its family
 
@@ -359,7 +336,6 @@ class Fiber:
 
     def end_with(self, kind: int, error: Any) -> None:
         """End with a failure, defect or interrupt that no frame has stopped."""
-        self.frames = None
         if kind == FAILURE:
             self._end(FailedWith(error))
         elif kind == DEFECT:
@@ -506,7 +482,7 @@ class Fiber:
             except BaseException as defect:  # every exception is a defect until refined
                 kind, v = self.raised(defect)
                 if kind == DEFECT and perform is not None and not _raised_by_block(frames):
-                    self.note(defect, _described(p))
+                    self.note(defect, described(p))
                 elif type(defect) is TypeError and _raised_here(defect):
                     note(defect, _NO_FUNCTION)
             # Outside the `except`, so that what blocks raise next does not get this
@@ -574,6 +550,7 @@ def _raised_here(defect: BaseException) -> bool:
     return machine is not None and machine.tb_next is None and "not callable" in str(defect)
 
 
-def _described(operation: Any) -> str:
+def described(operation: Any) -> str:
+    """Say what an operation or effect does."""
     describe = getattr(operation, "describe", None)
     return quoted(operation) if describe is None else str(describe())

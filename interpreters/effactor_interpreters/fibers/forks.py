@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._names import name_of
+from effactor.programs._operation import name_of
 from effactor.programs._parallel import Fiber as Handle
 from effactor.programs._parallel import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._resources import Finalize
@@ -29,13 +30,13 @@ _BAD_ENDS: Final = (FailedWith, Died)
 class Forked:
     """A fork, as its scope and those who wait for it see it."""
 
-    __slots__ = ("_seen", "_waiting", "fiber", "name", "scope")
+    __slots__ = ("_seen", "fiber", "name", "scope", "waiting")
 
     def __init__(self, name: str, fiber: Fiber, scope: Scope) -> None:
         self.name: str = name  # what it runs, in words
         self.fiber: Fiber = fiber
         self.scope: Scope = scope  # that it belongs to
-        self._waiting: dict[Any, None] = {}
+        self.waiting: dict[Any, None] = {}  # what is called at its end
         self._seen: int = 0
         scope.members[self] = None
         fiber.on_end = self._ended
@@ -43,7 +44,7 @@ class Forked:
     def _ended(self, outcome: Exit[Any, Any]) -> None:
         if isinstance(outcome, Succeeded | Interrupted):
             self.scope.members.pop(self, None)
-        waiting, self._waiting = self._waiting, {}
+        waiting, self.waiting = self.waiting, {}
         for callback in waiting:
             callback()
 
@@ -65,10 +66,6 @@ class Forked:
         elif unseen:
             self.scope.members[self] = None
 
-    def forget(self, callback: Callable[[], None]) -> None:
-        """Do not call *callback* any more."""
-        self._waiting.pop(callback, None)
-
     def unseen(self) -> FailedWith[Any] | Died | None:
         """Return its failure or defect, unless that was reported."""
         outcome = self.fiber.outcome
@@ -78,7 +75,7 @@ class Forked:
         """Call *callback* when it has ended; False if it has already."""
         if self.fiber.outcome is not None:
             return False
-        self._waiting[callback] = None
+        self.waiting[callback] = None
         return True
 
 
@@ -108,7 +105,7 @@ class ForkWait:
 
     def withdraw(self) -> bool:
         """Stop waiting."""
-        self.forked.forget(self)
+        self.forked.waiting.pop(self, None)
         return True
 
     def describe(self) -> str:
@@ -172,21 +169,18 @@ def _interrupt(node: InterruptFiber[Any], fiber: Fiber) -> Any:
 # ------------------------------------------------------------ the end of a scope
 
 
+@dataclass(slots=True, eq=False)
 class ForksEnding:
     """What a fiber waits for while it ends a scope: the end of all its forks."""
 
-    __slots__ = ("fiber", "left", "scope")
-
-    def __init__(self, fiber: Fiber, scope: Scope) -> None:
-        self.fiber: Fiber = fiber
-        self.scope: Scope = scope
-        self.left: int = 0
+    fiber: Fiber
+    scope: Scope
+    left: int = 1  # ends that it waits for; one stands for that of `begin`
 
     def begin(self) -> Any:
         """Interrupt the forks, and let the fiber wait."""
         self.fiber.wait(self)
         members = tuple(self.scope.members)
-        self.left = 1
         for member in members:
             if member.when_ended(self):
                 self.left += 1

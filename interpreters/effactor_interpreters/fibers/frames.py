@@ -15,7 +15,7 @@ from returns.result import Failure, Success
 
 from effactor._quoting import quoted
 from effactor.errors import Failed, NoInterpreter, is_one_of
-from effactor.programs._durability import Round
+from effactor.programs._environment import Round
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import (
@@ -215,7 +215,7 @@ def close(
     """
     if scope is None:
         return kind, value, frames
-    if scope.is_empty():
+    if not scope.members and not scope.finalizers:
         scope.is_over = True
         return kind, value, frames
     return EVALUATE, scope.closing(), _finalising(fiber, kind, value, frames)

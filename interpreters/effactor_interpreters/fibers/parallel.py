@@ -10,6 +10,7 @@ Branches that ask ephemeral actors are many and short. Where the interpreter has
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
@@ -48,7 +49,7 @@ _ASK: Final[Any] = AskEphemeral  # of type Any, or pyright would take its parame
 
 
 class Group:
-    """Branches that run for one fiber, which waits for them."""
+    """Branches that run for one fiber, which waits for them. It ends as the first to end does."""
 
     def __init__(
         self,
@@ -191,7 +192,7 @@ class Group:
 
     def decide(self, number: int, outcome: Exit[Any, Any]) -> Exit[Any, Any] | None:
         """Take note of a branch's end, and decide how the group ends if that follows."""
-        raise NotImplementedError
+        return outcome
 
     def at_the_end(self) -> Exit[Any, Any]:
         """Return how the group ends when all branches have, and none has decided it."""
@@ -233,14 +234,12 @@ class Group:
 _SHOWN: Final = 3
 
 
+@dataclass(slots=True, eq=False)
 class _Ending:
     """Tells a group that its branch of this number has ended."""
 
-    __slots__ = ("group", "number")
-
-    def __init__(self, group: Group, number: int) -> None:
-        self.group: Group = group
-        self.number: int = number
+    group: Group
+    number: int
 
     def __call__(self, outcome: Exit[Any, Any]) -> None:
         """Tell it."""
@@ -283,14 +282,6 @@ class Every(Group):
     @override
     def decide(self, number: int, outcome: Exit[Any, Any]) -> None:
         self.results[number] = outcome
-
-
-class First(Group):
-    """Ends as the first branch to end does."""
-
-    @override
-    def decide(self, number: int, outcome: Exit[Any, Any]) -> Exit[Any, Any]:
-        return outcome
 
 
 class Enough(Group):
@@ -360,9 +351,8 @@ def _gather(node: Gather[Any, Any, Any], fiber: Fiber) -> Any:
 def _traverse(node: Traverse[Any, Any, Any], fiber: Fiber) -> Any:
     if not node.items:
         return []
-    function = node.function
     programs: Iterable[Program[Any, Any, Any]] = (
-        FlatMap(Pure(item), function) for item in node.items
+        FlatMap(Pure(item), node.function) for item in node.items
     )
     kind = Every if node.mode == "collect" else All
     return kind(fiber, "traverse", programs, len(node.items), node.concurrency).begin()
@@ -377,7 +367,7 @@ PARALLEL: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     Gather: _gather,
     Traverse: _traverse,
     Zip: lambda node, fiber: Zipped(fiber, "zip", node.programs, len(node.programs)).begin(),
-    Race: lambda node, fiber: First(fiber, "race", node.programs, len(node.programs)).begin(),
+    Race: lambda node, fiber: Group(fiber, "race", node.programs, len(node.programs)).begin(),
     FirstSuccess: lambda node, fiber: Enough(fiber, "first_success", node.programs, 1).begin(),
     AtLeast: _at_least,
     Forever: lambda _node, fiber: fiber.wait(Waiting()),

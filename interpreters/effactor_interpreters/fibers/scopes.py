@@ -33,10 +33,6 @@ class Scope:
         self.finalizers: list[Program[Any, Any, Any]] = []  # in order of registration
         self.is_over: bool = False  # whether its forks have ended, and their results are not needed
 
-    def is_empty(self) -> bool:
-        """Say whether there is nothing to end."""
-        return not self.members and not self.finalizers
-
     def closing(self) -> Program[Any, Any, Any]:
         """Make the program that ends it, to be run masked by the scope's own fiber.
 

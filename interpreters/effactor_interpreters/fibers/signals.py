@@ -1,4 +1,4 @@
-"""How a fiber ends: kinds of outcomes, interrupts, and notes on exceptions.
+"""How a fiber ends: kinds of outcomes, interrupts, notes on exceptions, and where code waits.
 
 Only defects get notes. Failures are the user's values, perhaps raised many times. A defect may be
 too, such as a constant of a module: then its notes, and in the log its traceback, are of the last
@@ -10,8 +10,12 @@ from __future__ import annotations
 import logging
 import os
 import re
+import sysconfig
+from functools import cache
+from gc import get_referents
 from pathlib import Path
 from traceback import extract_tb
+from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
@@ -21,7 +25,7 @@ import effactor_interpreters
 from effactor.errors import Failed
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from types import TracebackType
 
     from effactor_interpreters.fibers.fiber import Fiber
@@ -101,14 +105,14 @@ class Interruption(BaseException):
     """
 
 
-_LOG: Final = logging.getLogger("effactor.program")
+LOG: Final = logging.getLogger("effactor.program")
 
 
 def lost(fiber: Fiber, what: str, error: Any) -> None:
     """Log a failure or defect that cannot reach the caller of the program; *what* says why."""
     exception = error if isinstance(error, BaseException) else Failed(error)
     who = getattr(fiber.owner, "full_path", fiber.owner.description)
-    _LOG.error("%s: %s", who, what, exc_info=exception)
+    LOG.error("%s: %s", who, what, exc_info=exception)
 
 
 def together(message: str, defects: Sequence[BaseException]) -> BaseException:
@@ -205,3 +209,41 @@ def note_path(defect: BaseException, failure: BaseException) -> None:
     ]
     if path:
         note(defect, "\n".join(["the ask was sent in", *path]))
+
+
+_STDLIB: Final = sysconfig.get_paths()["stdlib"]
+_FRAMES: Final[dict[type[Any], tuple[str, str]]] = {
+    CoroutineType: ("cr_frame", "cr_await"),
+    GeneratorType: ("gi_frame", "gi_yieldfrom"),
+    AsyncGeneratorType: ("ag_frame", "ag_await"),
+}
+
+
+def frames_of(suspended: Any) -> Iterator[FrameType]:
+    """List the frames of a coroutine or generator that has yielded, the innermost last."""
+    while suspended is not None:
+        frame_of, awaited_by = _FRAMES.get(suspended.__class__, _FRAMES[CoroutineType])
+        frame, inner = getattr(suspended, frame_of, None), getattr(suspended, awaited_by, None)
+        if frame is not None:
+            yield frame
+        else:  # `async for` and `__await__` wrap what has one
+            inner = next((each for each in get_referents(suspended) if type(each) in _FRAMES), None)
+        suspended = inner
+
+
+def is_machinery(file: str) -> bool:
+    """Tell whether a source file is the standard library's or effactor's own."""
+    if file.startswith(OWN_FOLDERS):
+        return True
+    return file.startswith((_STDLIB, "<frozen")) and "site-packages" not in file
+
+
+@cache
+def is_users(file: str) -> bool:
+    """Tell whether a source file is the user's own: neither machinery nor an installed library."""
+    return "site-packages" not in file and not is_machinery(file)
+
+
+def line_of(frame: FrameType) -> str:
+    """Name the line that a frame is in."""
+    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119

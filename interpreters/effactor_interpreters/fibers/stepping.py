@@ -6,10 +6,9 @@ caller performs only the operations.
 
 from __future__ import annotations
 
-import logging
 from functools import partial
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, Generic, cast
+from typing import TYPE_CHECKING, Any, Generic, cast
 
 from typing_extensions import override
 
@@ -23,10 +22,9 @@ from effactor.programs._operation import Operation
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A, E
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.operation_table import ENGINE
-from effactor_interpreters.fibers.signals import OperationFailed
-from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.fibers.fiber import Fiber, described
+from effactor_interpreters.fibers.signals import LOG, OperationFailed
+from effactor_interpreters.fibers.synchronous import ENGINE, VirtualOwner
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,8 +32,6 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.coordination import Contents
-
-_LOG: Final = logging.getLogger("effactor.program")
 
 
 class Request:
@@ -110,7 +106,7 @@ class Request:
                     self.on_withdraw()
                 except Exception:
                     # The engine is in the middle of an interrupt, which has to go on.
-                    _LOG.exception("step(program): on_withdraw of %r raised", self)
+                    LOG.exception("step(program): on_withdraw of %r raised", self)
         return True
 
     def cancel(self) -> None:
@@ -119,8 +115,7 @@ class Request:
 
     def describe(self) -> str:
         """Say what is wanted, such as `ask /inventory Look('tea')`."""
-        describe = getattr(self.operation, "describe", None)
-        return quoted(self.operation) if describe is None else str(describe())
+        return described(self.operation)
 
     @override
     def __repr__(self) -> str:

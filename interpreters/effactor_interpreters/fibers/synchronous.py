@@ -1,5 +1,7 @@
 """`run_free` without an actor system: run a program at once, on a virtual clock.
 
+`ENGINE` has the nodes that mean the same in every interpreter, such as `gather` and `fork`.
+
 Fibers that can go on do so in the order they were woken; when none can, the clock
 jumps to the next timer. So a program runs to its end on the caller's stack.
 """
@@ -9,27 +11,41 @@ from __future__ import annotations
 import heapq
 from asyncio import CancelledError
 from collections import deque
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, Never, overload
 
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
-from effactor.programs._durability import Again, in_rounds
-from effactor.programs._effects import Effect
+from effactor.programs._effects import Perform, is_effect_class
+from effactor.programs._environment import Again, in_rounds
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A
-from effactor_interpreters.fibers.coordination import Contents
+from effactor_interpreters.fibers.coordination import COORDINATION, Contents
+from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.operation_table import ENGINE
+from effactor_interpreters.fibers.forks import FORKS
+from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.signals import note_path
+from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from effactor.programs._exits import Exit
+
+
+ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
+    **PARALLEL,
+    **TIMEOUTS,
+    **FORKS,
+    **COORDINATION,
+    Perform: perform_effect,
+}
+"""The functions of the nodes that every interpreter's table has."""
 
 
 SECOND: Final = 1_000_000_000
@@ -39,22 +55,15 @@ EPOCH: Final = datetime(2000, 1, 1, tzinfo=UTC)
 """The time of day at which virtual clocks begin."""
 
 
+@dataclass(slots=True, eq=False)
 class VirtualTimer:
     """A timer on a virtual clock."""
 
-    __slots__ = ("callback", "order")
-
-    def __init__(self, when: int, number: int, callback: Callable[[], None]) -> None:
-        self.order: tuple[int, int] = (when, number)
-        self.callback: Callable[[], None] | None = callback
+    callback: Callable[[], None] | None
 
     def cancel(self) -> None:
         """Make sure that it never fires."""
         self.callback = None
-
-    def __lt__(self, other: VirtualTimer) -> bool:
-        """Say which is due first: of equal ones the one that was set first."""
-        return self.order < other.order
 
 
 class VirtualOwner:
@@ -66,7 +75,7 @@ class VirtualOwner:
         self.nanoseconds: int = 0  # since the run began
         self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
-        self._timers: list[VirtualTimer] = []
+        self._timers: list[tuple[int, int, VirtualTimer]] = []  # by time, then as they were set
         self._set = 0
 
     def run(self, fiber: Fiber, program: Program[Any, Any, Any]) -> Exit[Any, Any]:
@@ -96,11 +105,10 @@ class VirtualOwner:
 
     def _fire(self) -> bool:
         while self._timers:
-            timer = heapq.heappop(self._timers)
-            callback = timer.callback
-            if callback is not None:
-                self.nanoseconds = max(self.nanoseconds, timer.order[0])
-                callback()
+            when, _, timer = heapq.heappop(self._timers)
+            if timer.callback is not None:
+                self.nanoseconds = max(self.nanoseconds, when)
+                timer.callback()
                 return True
         return False
 
@@ -138,8 +146,8 @@ class VirtualOwner:
         self._set += 1
         whole = int(seconds)
         when = self.nanoseconds + whole * SECOND + round((seconds - whole) * SECOND)
-        timer = VirtualTimer(when, self._set, callback)
-        heapq.heappush(self._timers, timer)
+        timer = VirtualTimer(callback)
+        heapq.heappush(self._timers, (when, self._set, timer))
         return timer
 
 
@@ -224,16 +232,10 @@ def run_free(
     effects: dict[type[Any], Callable[[Any], Any]] = {}
     operations: dict[type[Any], Callable[[Any], Any]] = {}
     for cls, function in (handlers or {}).items():
-        is_class = isinstance(cls, type)  # pyright: ignore[reportUnnecessaryIsInstance]
-        if is_class and issubclass(cls, Operation):
-            operations[cls] = function
-        elif is_class and issubclass(cls, Effect):
-            effects[cls] = function
-        else:
-            raise TypeError(
-                "run_free: handlers maps classes of effects to functions, got the key "
-                f"{quoted(cls)}"
-            )
+        if not is_effect_class(cls):
+            what = "run_free: handlers maps classes of effects to functions"
+            raise TypeError(f"{what}, got the key {quoted(cls)}")
+        (operations if issubclass(cls, Operation) else effects)[cls] = function
     handled: Program[A, Any, Any] = Handle(program, tuple(effects.items())) if effects else program
     owner = VirtualOwner()
     result: Any = answer_of(owner.run(Fiber(without_fibers(operations), owner), handled))

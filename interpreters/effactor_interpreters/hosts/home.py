@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, final
 from typing_extensions import override
 
 from effactor.actors._actor import Actor
-from effactor.actors._stopping import StopMode
+from effactor.actors._supervision import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
 from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.hosts.link import keep
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._ref import ActorRef, StopManner
-    from effactor.actors._stopping import StopPolicy
+    from effactor.actors._supervision import StopPolicy
     from effactor_interpreters.hosts.link import Answer, Outcome
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.actors.cell import Cell

@@ -8,8 +8,8 @@ from functools import lru_cache, partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.actors._remote_address import RemoteAddress, remote_address
 from effactor.errors import ActorNotFound, MailboxFull, ServerFull
+from effactor.programs._operation import RemoteAddress, remote_address
 from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import CONNECTING, encode
 from effactor_interpreters.remote.cells import RemoteCell

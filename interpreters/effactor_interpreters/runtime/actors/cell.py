@@ -41,7 +41,7 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import Unhandled
 from effactor.events import Started
-from effactor.programs._durability import current_key
+from effactor.programs._environment import current_key
 from effactor.programs._operation import check_options, check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Deadline, Fiber

@@ -49,9 +49,8 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import Middleware, SendOptions
     from effactor.actors._mailboxes import Inbox
-    from effactor.actors._middleware import Middleware
     from effactor.actors._spawn_options import Props
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.dispatch.dispatchers import Dispatcher

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.actors._actor import Actor
 from effactor.actors._behavior_builder import becoming, check_become, names_of
 from effactor.actors._spawn_options import props
-from effactor.actors._stopping import StopMode
+from effactor.actors._supervision import StopMode
 from effactor.programs._operation import a_ref, check_options, check_spawn
 from effactor.programs._sending import Become, Unbecome
 from effactor.programs._typevars import A, M

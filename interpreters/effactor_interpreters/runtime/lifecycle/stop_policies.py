@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.actors._stopping import AfterIdle, AfterMessage, StopMode
+from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.termination import request_stop
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
 from effactor_interpreters.runtime.scheduling.run import acting

@@ -17,7 +17,7 @@ from effactor_interpreters.runtime.middleware.pipeline import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from effactor.actors._middleware import Middleware, Next
+    from effactor.actors._envelope import Middleware, Next
     from effactor_interpreters.runtime.actors.cell import Cell
 
 

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast, final
 from typing_extensions import override
 
 from effactor._quoting import class_of, quoted
-from effactor.actors._middleware import Middleware
+from effactor.actors._envelope import Middleware
 from effactor.actors._virtual import ROOT
 from effactor.errors import AskTimeout, Failed, HandlerFailed, StoreFailed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
@@ -35,7 +35,7 @@ from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 
 if TYPE_CHECKING:
-    from effactor.actors._middleware import MiddlewareContext, Next
+    from effactor.actors._envelope import MiddlewareContext, Next
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System

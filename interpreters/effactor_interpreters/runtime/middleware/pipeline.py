@@ -18,7 +18,7 @@ from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import PLAIN
 from effactor.events import Delivered, HandlerRaised, Replied
-from effactor.programs._durability import current_key
+from effactor.programs._environment import current_key
 from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.fibers.signals import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.spans import Span
@@ -32,7 +32,7 @@ from effactor_interpreters.runtime.scheduling.states import STASHED
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
-    from effactor.actors._middleware import Middleware
+    from effactor.actors._envelope import Middleware
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration
     from effactor_interpreters.runtime.actors.router import Router

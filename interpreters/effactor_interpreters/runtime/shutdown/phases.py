@@ -38,7 +38,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._arguments import seconds
-from effactor.actors._stopping import When, check_shutdown_mode
+from effactor.actors._supervision import When, check_shutdown_mode
 from effactor.errors import ActorStopped
 from effactor_interpreters.fibers.frames import leaves
 from effactor_interpreters.runtime.dispatch.suspension import leave_behind
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor.actors._ref import StopManner
-    from effactor.actors._stopping import ShutdownManner, ShutdownMode
+    from effactor.actors._supervision import ShutdownManner, ShutdownMode
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Timer, World

@@ -9,7 +9,7 @@ from typing_extensions import Unpack, override
 
 from effactor._arguments import count
 from effactor.actors._spawn_options import props
-from effactor.programs._durability import Again, in_rounds
+from effactor.programs._environment import Again, in_rounds
 from effactor.programs._operation import check_stop_mode
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A, In, M, Out, R
@@ -40,8 +40,7 @@ if TYPE_CHECKING:
     from effactor.actors._message import Message, Query
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._stopping import ShutdownMode
-    from effactor.actors._supervision import SupervisorStrategy
+    from effactor.actors._supervision import ShutdownMode, SupervisorStrategy
     from effactor.agents._task import Assignment, Task, TaskResult
     from effactor.programs._program import Program
     from effactor.streams._stream import Stream

@@ -22,9 +22,9 @@ from threading import get_ident
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs._names import name_of
+from effactor.programs._operation import name_of
 from effactor_interpreters.fibers.frames import BLOCK, branches_of
-from effactor_interpreters.fibers.places import frames_of, is_machinery, is_users, line_of
+from effactor_interpreters.fibers.signals import frames_of, is_machinery, is_users, line_of
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.awaitables import Calling
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait, Wait, subject
@@ -124,7 +124,7 @@ def _program(who: str, root: Fiber, around: list[FrameType]) -> Iterator[_Row]:
             what = pending.describe()
             what = what.partition("(")[0] if type(pending) is Calling else what
             part = f" ({', '.join(fiber.within[-2:])})" if fiber.within else ""
-            yield f"{who}{part} waits for {what}", _place(frames), getattr(fiber, "since", None)
+            yield f"{who}{part} waits for {what}", _place(frames), fiber.since
 
 
 def _stack(frame: FrameType | None) -> list[FrameType]:

@@ -17,8 +17,8 @@ from effactor.errors import ActorNotFound, ActorStopped, Deadlock
 from effactor.programs._exits import Cancellation, Interrupted
 from effactor.programs._structure import function_name, is_program
 from effactor_interpreters.fibers.coordination import receive_signal
-from effactor_interpreters.fibers.operation_table import ENGINE
 from effactor_interpreters.fibers.signals import FATAL, SUSPENDED, AtOnce, OperationFailed
+from effactor_interpreters.fibers.synchronous import ENGINE
 from effactor_interpreters.fibers.timeouts import sleep
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell

@@ -23,11 +23,10 @@ from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._pool import Pool
 from effactor.actors._ref import ActorRef, Unbound, binding_of
-from effactor.actors._remote_address import remote_address
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, NameTaken
-from effactor.programs._operation import check_spawn, is_name
+from effactor.programs._operation import check_spawn, is_name, remote_address
 from effactor.topics._topic import subscription_of
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.actors.configured import configure_later, configured

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import MessageKind
     from effactor.actors._spawn_options import Props, SpawnOptions
-    from effactor.actors._stopping import AfterIdle
+    from effactor.actors._supervision import AfterIdle
     from effactor.actors._virtual import RegistryStore
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System

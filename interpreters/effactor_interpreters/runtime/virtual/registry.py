@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 from effactor._arguments import check_type, number
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
-from effactor.actors._stopping import AfterIdle
+from effactor.actors._supervision import AfterIdle
 from effactor.actors._virtual import RegistryStore, VirtualId, is_actor_class, name_of
 from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.places import is_users, line_of
+from effactor_interpreters.fibers.signals import is_users, line_of
 from effactor_interpreters.simulation.events.events import Delivery, Taking, short
 from effactor_interpreters.simulation.events.in_flight import InFlight
 from effactor_interpreters.simulation.sandbox.patches import current_world

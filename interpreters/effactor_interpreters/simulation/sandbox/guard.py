@@ -35,8 +35,13 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from effactor.errors import EscapedEffect
 from effactor.programs._program import Program
-from effactor_interpreters.fibers.places import frames_of, is_machinery, is_users, line_of
-from effactor_interpreters.fibers.signals import OWN_FOLDERS
+from effactor_interpreters.fibers.signals import (
+    OWN_FOLDERS,
+    frames_of,
+    is_machinery,
+    is_users,
+    line_of,
+)
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox import virtual

@@ -13,15 +13,15 @@ from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor.coordination._handle import SemaphoreAcquire, SemaphoreRelease
 from effactor.coordination._queue import QueueDone, QueueJoin
-from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.errors import Deadlock
 from effactor.programs._program import Always, FlatMap
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.coordination import Waiting
 from effactor_interpreters.fibers.forks import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, branches_of
-from effactor_interpreters.fibers.places import frames_of, is_users, line_of
+from effactor_interpreters.fibers.signals import frames_of, is_users, line_of
 from effactor_interpreters.runtime.dispatch.driver import Driver
 from effactor_interpreters.runtime.messages.envelope import opened
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait
