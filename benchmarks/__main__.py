@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import gc
 import json
 import os
 import platform
@@ -86,6 +87,9 @@ def main(arguments: list[str] | None = None) -> int:
         "--check", action="store_true", help="exit with status 1 if a row misses its target"
     )
     options = parser.parse_args(arguments)
+    # Else the collection before each sample spends longer on the imported modules than the sample.
+    gc.collect()
+    gc.freeze()
     begin = time.perf_counter()
     rows: list[Row] = []
     for name, measure in TOPICS.items():
