@@ -1,21 +1,39 @@
-"""`StreamAgent`: an async function that handles a stream of events, and can reply to them."""
+"""`StreamAgent`: an async function that handles a stream of events, and what calls it."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
-from contextlib import asynccontextmanager
+import ast
+import asyncio
+import inspect
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Callable, Coroutine
+from contextlib import aclosing, asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final
+from textwrap import dedent
+from types import SimpleNamespace
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    TypeAlias,
+    final,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 from typing_extensions import override
 
-import effactor.stream_agents._instances as instances
 from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
 from effactor.programs._typevars import R, V
-from effactor.stream_agents._handling import send
+from effactor.stream_agents._attempts import Attempts
+from effactor.stream_agents._handling import agents_event, send
+from effactor.stream_agents._intake import Intake
+from effactor.stream_agents._streams import StreamT
+from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.topics._codecs import Envelope
@@ -23,12 +41,10 @@ from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterable
+    from collections.abc import Iterable
 
     from effactor.programs._program import Program
-    from effactor.stream_agents._streams import StreamT
     from effactor.streams._stream import Stream
-
 
 Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
 """The values for `map` and `join`: an iterable or an async iterable."""
@@ -60,7 +76,7 @@ class StreamAgent(Generic[V, R]):
         rules: dict[str, Any],
     ) -> None:
         """Define the agent."""
-        instances.check_parameter(f"agent {name}", function)
+        check_parameter(f"agent {name}", function)
         self.function: Final = function
         self.name: Final = name
         self.group: Final = f"{topic.app.id}-{name}"
@@ -68,13 +84,13 @@ class StreamAgent(Generic[V, R]):
         self.concurrency: Final = concurrency
         self.rules: Final = rules  # for its subscriptions
         self.sinks: Final = [self._sink(sink) for sink in sinks]
-        if not instances.yields(f"agent {name}", function) and sinks:
+        if not yields(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
-        if concurrency > 1 and (step := instances.needs_order(function)):
+        if concurrency > 1 and (step := needs_order(function)):
             hint = "write concurrency=1, and start more workers"
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
-        topic.serve(*instances.types_of(function).values())
+        topic.serve(*types_of(function).values())
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:
         """Return the function that gives a sink what the agent yields."""
@@ -251,13 +267,13 @@ class StreamAgent(Generic[V, R]):
         return self.free_ask(item[1], key=item[0])
 
     @asynccontextmanager
-    async def test_context(self) -> AsyncGenerator[instances.TestedAgent[V, R]]:
+    async def test_context(self) -> AsyncGenerator[TestedAgent[V, R]]:
         """Run the app's agents in a test, with a broker in memory, without tasks and timers.
 
         `async with adding.test_context() as agent: assert await agent.put(Add(2, 2)) == 4`
         """
         async with self.topic.app.test_context():
-            yield instances.TestedAgent(self)
+            yield TestedAgent(self)
 
     @override
     def __repr__(self) -> str:
@@ -275,3 +291,166 @@ def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
     if isinstance(target, str):  # pyright: ignore[reportUnnecessaryIsInstance]
         return named_topic(target, object).name  # which refuses what no broker can keep
     raise TypeError(f"reply_to must be an agent, a topic or its name, got {quoted(target)}")
+
+
+_STREAMS: Final[dict[str, Any]] = {
+    each.__name__: each for each in (AsyncIterable, AsyncIterator, AsyncGenerator, StreamT)
+}
+
+
+def check_parameter(where: str, function: Any) -> None:
+    """Refuse a function that cannot be called with a stream."""
+    try:
+        inspect.signature(function).bind(None)
+    except TypeError as error:
+        what = "the function must have one parameter, the stream"
+        raise TypeError(f"{where}: {what} ({error})") from None
+
+
+def yields(where: str, function: Any) -> bool:
+    """Tell whether an async function is a generator."""
+    called: Any = function
+    if not inspect.isroutine(function) and not isinstance(function, partial):
+        called = type(function).__call__
+    called = inspect.unwrap(called)
+    if not inspect.isasyncgenfunction(called) and not inspect.iscoroutinefunction(called):
+        raise TypeError(f"{where}: the function must be `async def`, got {quoted(function)}")
+    return inspect.isasyncgenfunction(called)
+
+
+def types_of(function: Any) -> dict[str, Any]:
+    """Return the types of a function's "events" and of its "replies", if it says them."""
+    found: dict[str, Any] = {}
+    for name, annotation in getattr(function, "__annotations__", {}).items():
+        # Each alone: others may have names that only type checkers import.
+        alone: Any = SimpleNamespace(__annotations__={"it": annotation})
+        try:
+            hint = get_type_hints(alone, function.__globals__, _STREAMS)["it"]
+        except (AttributeError, NameError, TypeError):
+            continue
+        if get_origin(hint) in _STREAMS.values():
+            found["replies" if name == "return" else "events"] = get_args(hint)[0]
+    return found
+
+
+def needs_order(function: Any) -> str | None:
+    """Return what the code of a function does for which events must come in order, if it shows."""
+    try:
+        definition = ast.parse(dedent(inspect.getsource(function)))
+        known = inspect.getclosurevars(function)
+        stream = next(iter(inspect.signature(function).parameters))
+    except (OSError, SyntaxError, TypeError, ValueError):
+        return None
+    for node in ast.walk(definition):
+        if isinstance(node, ast.Attribute) and node.attr in {"group_by", "through"}:
+            if _root(node) == stream:
+                return node.attr
+        elif isinstance(node, ast.Subscript) and not isinstance(node.ctx, ast.Load):
+            name = _root(node)
+            changed = known.nonlocals.get(name, known.globals.get(name))
+            if isinstance(changed, Table | WindowedTable):
+                return f"a change of {changed!r}"
+    return None
+
+
+def _root(node: Any) -> str:
+    """Return the name with which an expression such as `stream.map(f).through` begins."""
+    while not isinstance(node, ast.Name):
+        node = getattr(node, "value", None) or getattr(node, "func", None)
+        if node is None:
+            return ""
+    return node.id
+
+
+@final
+class Instance:
+    """One of the calls of an agent's function that run at the same time."""
+
+    def __init__(self, agent: StreamAgent[Any, Any]) -> None:
+        """Join the agent's consumer group."""
+        self.agent = agent
+        self._first = Intake(
+            agent.topic, agent.group, agent.concurrency, kept=True, rules=agent.rules
+        )
+
+    @property
+    def handled(self) -> int:
+        """How many events it has handled."""
+        return self.read().handled
+
+    async def run(self) -> None:
+        """Call the function until it returns, and after each failure again."""
+        attempts = Attempts(self.agent.name, self.read, self._call)
+        try:
+            await attempts.run()
+        finally:
+            self._first.leave()
+            if attempts.why and self.agent.runs_nowhere():
+                self.agent.topic.app.connected().replies.end(self.agent.name, attempts.why)
+
+    async def _call(self) -> None:
+        """Call the function once."""
+        made = self.agent.function(StreamT(self.agent.topic, self._first))
+        if inspect.isawaitable(made):
+            await made
+            return
+        async with aclosing(made):
+            async for value in made:
+                await self._yielded(value)
+
+    def read(self) -> Intake:
+        """Return where the function takes its events: it may have sent them on to another topic."""
+        intake = self._first
+        while intake.next is not None:
+            intake = intake.next
+        return intake
+
+    async def _yielded(self, value: Any) -> None:
+        event = agents_event()
+        intake = self.read() if event is None else event.intake
+        if event is not None and event.number in intake.asks.waiting:
+            event.check()  # a reply cannot be taken back
+        for sink in self.agent.sinks:
+            made = sink(value)
+            if inspect.isawaitable(made):
+                await made
+        if event is not None:
+            await intake.asks.reply(event.number, value)
+        else:
+            intake.asks.hint = "; to reply to one of several events, write await event.reply(value)"
+
+
+@final
+class TestedAgent(Generic[V, R]):
+    """An agent that runs for a test."""
+
+    __test__ = False  # it is none itself
+
+    def __init__(self, agent: StreamAgent[V, R]) -> None:
+        self._agent = agent
+
+    async def put(self, value: V, *, key: object = None) -> R | None:
+        """Send an event, and wait until it is handled.
+
+        Returns:
+            What the agent yields first for it, after the sinks; None if it yields nothing, or
+            filters the event out.
+
+        Raises:
+            AskTimeout: If the agent takes longer than the app's `ask_timeout`.
+            TimeoutError: If it takes so long after its `yield`.
+            Exception: What the agent raises before it yields.
+        """
+        try:
+            reply = await self._agent.ask(value, key=key)
+        except MessageDropped:
+            return None
+        except RuntimeError as error:
+            cause = error if error.__cause__ is None else error.__cause__
+            raise cause from cause.__cause__
+        app = self._agent.topic.app
+        events = [it.read().event for it in app.connected().instances if it.agent is self._agent]
+        async with asyncio.timeout(app.ask_timeout):
+            while any(it and not it.is_over for it in events):  # noqa: ASYNC110 - only in tests
+                await asyncio.sleep(0.001)
+        return reply

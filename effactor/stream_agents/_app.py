@@ -17,12 +17,10 @@ from effactor._arguments import check_callable, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
-from effactor.stream_agents._agents import StreamAgent
-from effactor.stream_agents._instances import types_of, yields
+from effactor.stream_agents._agents import StreamAgent, types_of, yields
 from effactor.stream_agents._keys import check_key_type
-from effactor.stream_agents._system import AppSystem
+from effactor.stream_agents._system import AppSystem, Call, cron, every
 from effactor.stream_agents._tables import Tables
-from effactor.stream_agents._timers import Call, cron, every
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
 from effactor.topics._topic import PAUSE, TRIES, check_tries

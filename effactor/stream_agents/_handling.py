@@ -7,18 +7,27 @@ After a failed try, its tasks get an error when they send: the next try sends th
 
 from __future__ import annotations
 
+from asyncio import sleep
+from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, final
 
+from typing_extensions import override
+
+from effactor.stream_agents._stores import Draft, Outdated, Store, Write
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
+from effactor_interpreters.runtime.messages.dead_letters import LATE
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, TimerHandle
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
+    from datetime import datetime
 
     from effactor.stream_agents._intake import Intake
+    from effactor.stream_agents._timed_stores import TimedStore, Timing, Windowed
+    from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.fibers.spans import Span
     from effactor_interpreters.runtime.system.system import System
@@ -115,3 +124,136 @@ async def send(
         return
     if system.told >= MANY_TOLD:
         await system.let_others_run()
+
+
+_POLL: Final = 0.002
+"""Seconds between two looks at an entry whose answer an event waits for."""
+
+
+@final
+class Changes(Handling):
+    """What an event changes in tables. Nothing of it counts before `count`."""
+
+    is_tick: bool = False  # then there is no event, and tables only remove what has ended
+    is_reporting: bool = False  # from the first call of an `on_window_close` on
+    _sent: list[Any] | None = None  # its outputs, once the stores have their entries
+    _awaited: Sequence[Write] = ()  # of other origins, which the broker must store first
+    late: Store | None = None  # for which all its windows have closed
+
+    def __init__(
+        self, event: Any, time: datetime, place: tuple[Any, Batch, int], source: str, origin: str
+    ) -> None:
+        """Begin. From now on, this task changes tables for this event.
+
+        Args:
+            time: When it was received.
+            place: The member that has taken it, its batch, and its number there.
+            source: The way by which it has come. Events of one source are in order.
+            origin: Its consumer group and its topic, from `origin_of`.
+        """
+        self.event: Final = event
+        self.time: Final = time
+        self._place = place
+        self.partition: Final[int] = place[1].partition
+        self.source: Final = source
+        self.origin: Final = origin
+        self.drafts: Final[defaultdict[Store, Draft]] = defaultdict(Draft)
+        self.timings: Final[dict[Windowed, Timing]] = {}
+        self.unreported: Final[list[str]] = []  # why, for each window that is given up
+        self.is_alone: Final[bool] = current() is None
+        super().__init__()
+
+    def reads(self, origin: str) -> bool:
+        """Tell whether the app still handles events of an origin, and does not send them on."""
+        loops: Any = self.intake.system.topics.loops  # not all of them are intakes
+        last = (each for each in loops if getattr(each, "next", each) is None)
+        return any(origin == origin_of(each, name) for each in last for name in each.topic.topics)
+
+    def tick(self, stores: list[TimedStore]) -> None:
+        """Let it stand for the time that has passed in the tables of its group."""
+        self.is_tick = True
+        for store in stores:
+            if store.partitions(self.intake):
+                self.drafts[store] = Draft()
+                store.time_of(self)
+
+    @override
+    def check(self) -> list[Any]:
+        """Do all that can fail, for all tables, and change nothing."""
+        prepare, intake, origin = self.intake.system.topics.broker.prepare, self.intake, self.origin
+        return [
+            Output(prepare(store.changelog, entry, key), Write(store, key, entry, intake, origin))
+            for store in self.drafts
+            for key, entry in store.new_entries(self).items()
+        ]
+
+    @override
+    def count(self) -> None:
+        if self.is_over or (self.timings and not self.is_reporting and self._reporting()):
+            return
+        if self._sent is None:
+            self._sent = self.check()
+            for _, write in self._sent:
+                if (before := write.store.send(write)).origin != self.origin:
+                    self._awaited = *self._awaited, before
+        if self._awaited:
+            return
+        self.outputs.extend(self._sent)
+        self.is_over = True
+        for store, timing in self.timings.items():
+            if self.drafts[store].changed():
+                store.clocks[self.intake.group].learn(self, timing.time)
+        member, batch, number = self._place
+        if self.unreported:
+            reason = "; ".join(self.unreported)
+            member.give_up(batch, number, self.event, self.intake.group, reason)
+        if self.late is not None:
+            reason = "it is late: its windows have closed"
+            member.give_up(batch, number, self.event, f"table {self.late.name}", reason, LATE)
+
+    def _reporting(self) -> list[Windowed]:
+        return [store for store in self.timings if store.on_close and store.closes(self)]
+
+    @override
+    async def finish(self) -> None:
+        for write in self._awaited:
+            while write.is_stored is None:
+                write.intake.acknowledge(write.intake.handled, at_once=True)
+                await sleep(_POLL if write.is_stored is None else 0)
+            if not write.is_stored:
+                raise Outdated
+        if self._awaited:
+            self._awaited = ()
+            return
+        HANDLED.set(self)
+        self.is_reporting = True
+        for store in self._reporting():
+            await store.report(self)
+
+    @override
+    def forget(self) -> None:
+        for _, write in () if self.is_over else self._sent or ():
+            write(is_stored=False)
+        super().forget()
+
+
+def origin_of(intake: Intake, name: str) -> str:
+    """Describe a group and one of its topics. These decide which keys are in which partition."""
+    topic = intake.topic.parts[intake.topic.topics.index(name)]
+    partitions = intake.system.topics.broker.count_partitions(topic)
+    return f"{intake.group} from {topic.name}[{partitions}]"
+
+
+def current() -> Changes | None:
+    """Return what the event changes that this task handles; None if it handles none."""
+    changes = HANDLED.get()
+    return changes if type(changes) is Changes and not changes.is_over else None
+
+
+def last_entries(outputs: list[Output]) -> list[Output]:
+    """Leave out the entries of changelogs that later ones of the same acknowledgement replace."""
+    kept: dict[object, Output] = {}
+    for number, output in enumerate(outputs):
+        write: Any = output.done
+        kept[(write.store, write.key) if type(write) is Write else number] = output
+    return list(kept.values())

@@ -41,10 +41,16 @@ from uuid import uuid4
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable
-from effactor.stream_agents._changes import Changes, last_entries, origin_of
-from effactor.stream_agents._clocks import TICK, UNKNOWN, keep_time
-from effactor.stream_agents._handling import Handling, Listed, agents_event
+from effactor.stream_agents._handling import (
+    Changes,
+    Handling,
+    Listed,
+    agents_event,
+    last_entries,
+    origin_of,
+)
 from effactor.stream_agents._replies import Asks
+from effactor.stream_agents._timed_stores import TICK, UNKNOWN, keep_time
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.signals import DEFECT, INTERRUPT

@@ -37,7 +37,7 @@ from effactor.topics._codecs import Encoded
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor.stream_agents._changes import Changes
+    from effactor.stream_agents._handling import Changes
     from effactor.stream_agents._intake import Intake
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.system.system import System

@@ -15,9 +15,9 @@ from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
 from effactor.stream_agents._attempts import Attempts, OutOfOrder
-from effactor.stream_agents._clocks import UNKNOWN
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
+from effactor.stream_agents._timed_stores import UNKNOWN
 from effactor.streams._event_time import part_of
 from effactor.streams._sources import Wait
 from effactor.streams._stream import HANDLED, Map, Running, Stream, a_plain_function, unacknowledged

@@ -17,7 +17,7 @@ from worlds import Simulated, in_one_of_each
 from effactor import ActorSystem
 from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, hopping, tumbling
-from effactor.stream_agents._changes import Changes, last_entries, origin_of
+from effactor.stream_agents._handling import Changes, last_entries, origin_of
 from effactor.stream_agents._tables import Tables
 from effactor.streams._event_time import Both
 from effactor.topics import topic

@@ -15,10 +15,9 @@ from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.programs._exits import Exit, Interrupted
 from effactor.programs._operation import name_of
-from effactor_interpreters.durable.driver import Driver, Parts
+from effactor_interpreters.durable.driver import LOG, Driver, Parts, Performer
 from effactor_interpreters.durable.journal import Journal, State
 from effactor_interpreters.durable.machine import Machine
-from effactor_interpreters.durable.performer import LOG, Performer
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.fibers.spans import Span
 from effactor_interpreters.fibers.synchronous import answer_of

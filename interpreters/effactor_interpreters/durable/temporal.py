@@ -36,9 +36,9 @@ from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._exits import Interrupted
+from effactor_interpreters.durable.driver import LOG
 from effactor_interpreters.durable.journal import RunStatus
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.durable.programs import Travel
 from effactor_interpreters.durable.workflow import BEAT, Run, perform, raw, text_in
 from effactor_interpreters.storage.database import PATIENCE
 
@@ -47,8 +47,8 @@ if TYPE_CHECKING:
 
     from temporalio.client import WorkflowExecution, WorkflowExecutionDescription
 
+    from effactor_interpreters.durable.driver import Performer
     from effactor_interpreters.durable.journal import State
-    from effactor_interpreters.durable.performer import Performer
     from effactor_interpreters.durable.programs import Call, Programs
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.world import Store

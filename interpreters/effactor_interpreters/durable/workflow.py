@@ -33,11 +33,15 @@ from effactor._quoting import quoted
 from effactor.errors import RunStuck, Undecodable, Unencodable
 from effactor.programs._environment import Again
 from effactor.programs._exits import Died
-from effactor_interpreters.durable.driver import ending, report_unread
+from effactor_interpreters.durable.driver import (
+    LOG,
+    Performer,
+    UnknownClassError,
+    ending,
+    report_unread,
+)
 from effactor_interpreters.durable.machine import Event, Machine
-from effactor_interpreters.durable.performer import LOG, Performer, UnknownClassError
-from effactor_interpreters.durable.programs import Programs
-from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.durable.programs import Programs, Travel
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.runtime.system.system import System
 

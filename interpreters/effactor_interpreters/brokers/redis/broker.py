@@ -32,6 +32,7 @@ from effactor_interpreters.brokers.redis.client import (
     encode,
     pack,
     pairs,
+    read_letter,
     redis_clients,
     unpack,
 )
@@ -42,7 +43,6 @@ from effactor_interpreters.brokers.redis.consumer_group import (
     Witness,
     partitions_of,
 )
-from effactor_interpreters.brokers.redis.dead_letters import read_letter
 from effactor_interpreters.brokers.redis.session import Session
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ _log = logging.getLogger("effactor.redis")
 _LONG: Final = 600
 """Seconds without a member after which a start warns of a group."""
 
-PAUSE: Final = 0.1
+FULL_PAUSE: Final = 0.1
 """Seconds until a message that has found no room is sent again."""
 
 WARN_AFTER: Final = 100
@@ -266,7 +266,7 @@ class RedisBroker(Broker):
         if not (tries or stored.done()):
             self._waiting.setdefault(sending.place, deque()).append(sending)
         if self._waiting and (line := self._waiting.get(sending.place)) and line[0] is sending:
-            pause = 0 if stored.done() else min(PAUSE, 0.005 * (1 + tries**2))
+            pause = 0 if stored.done() else min(FULL_PAUSE, 0.005 * (1 + tries**2))
             stored.get_loop().call_later(pause, self._send_first, sending.place, tries + 1)
 
     def _send_first(self, place: tuple[str, int], tries: int) -> None:

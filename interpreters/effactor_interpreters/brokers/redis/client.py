@@ -2,16 +2,23 @@
 
 The classes for Redis can be imported without msgspec, so that `help` works. Creating them says what
 to install.
+
+An entry of a partition has one field: the key, with the message. If it was sent again, two more
+follow: the only group that is to handle it, and its first id. An entry of `dead-letters` has one
+field, the JSON of what is known about the message; then come the fields that it had in its
+partition. The server copies these, so they need not be understood.
 """
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from urllib.parse import urlsplit
 
 from effactor._arguments import imported
 from effactor._quoting import quoted
+from effactor.topics._broker import MALFORMED, Resent, StoredLetter
 from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
@@ -198,3 +205,29 @@ def redis_clients(where: str, server: Any) -> tuple[Callable[[], Client], str]:
         address += f"/{settings['db']}"
     # This keeps the pool alive, to which a Sentinel's settings refer only weakly.
     return lambda: RedisClient(lambda: pool.connection_class(**settings)), address
+
+
+def read_entry(fields: list[bytes]) -> tuple[Any, Any]:
+    """Return the message and the key of an entry of a partition, as a `Batch` has them."""
+    try:
+        message, key = unpack(fields[1]), decode(fields[0], type=str | int | None)
+    except Exception:
+        message, key = MALFORMED, None
+    if fields[2::2] == [b"group", b"id"]:
+        return Resent(message, *(each.decode(errors="replace") for each in fields[3::2])), key
+    return message, key
+
+
+def read_letter(entry: bytes, fields: list[bytes]) -> StoredLetter:
+    """Read an entry of the stream of dead letters."""
+    message, key = read_entry(fields[2:4])
+    if message is MALFORMED:
+        message = message._replace(data=b" ".join(fields[2:]))
+    time = datetime.fromtimestamp(int(entry.partition(b"-")[0]) / 1000, UTC)
+    try:
+        topic, partition, group, name, reason = decode(
+            fields[1], type=tuple[str, int, str, str, str]
+        )
+    except ValueError:  # it must not hide the others, and can be dropped
+        topic, partition, group, name, reason = "", 0, "", entry.decode(), "its entry is malformed"
+    return StoredLetter(topic, partition, group, name, reason, key, message, time, entry.decode())

@@ -42,8 +42,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.topics._broker import Batch, Output, wrong_partitions
-from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, encode
-from effactor_interpreters.brokers.redis.dead_letters import read_entry
+from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, encode, read_entry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
