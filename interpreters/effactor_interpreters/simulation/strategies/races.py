@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint, Object, Step
 
@@ -18,8 +18,16 @@ Wakeup: TypeAlias = tuple[Planned, ...]
 """What has to happen from some point on so that a race comes out the other way."""
 
 
-Race: TypeAlias = tuple[int, Wakeup]
-"""The index of a step that a later one could have come before, and what is to happen instead."""
+class Race(NamedTuple):
+    """A step that something later could have come before.
+
+    Attributes:
+        at: Its index.
+        wakeup: What is to happen instead, so that the later one comes before it.
+    """
+
+    at: int
+    wakeup: Wakeup
 
 
 class HappensBefore:
@@ -159,7 +167,7 @@ class HappensBefore:
         if step.is_chosen:
             if not self._could_come_first(later, index, length):
                 return []
-            return [(index, self._wakeup(later, 1 << index, length))]
+            return [Race(index, self._wakeup(later, 1 << index, length))]
         # The scenario goes on as soon as the last of some programs has ended. It comes after
         # *later* if the end of one of them does, which may be another one than here.
         found: list[Race] = []
@@ -168,7 +176,7 @@ class HappensBefore:
             end = (self._writers.get(program, 0) & _up_to(index)).bit_length() - 1
             if end < 0 or cause >> end & 1 or not self._could_come_first(later, end, length):
                 continue
-            found.append((end, self._wakeup(later, 1 << end | 1 << index, length)))
+            found.append(Race(end, self._wakeup(later, 1 << end | 1 << index, length)))
         return found
 
     def _could_come_first(self, later: Step, index: int, length: int) -> bool:
