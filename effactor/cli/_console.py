@@ -34,8 +34,6 @@ INTERRUPTED: Final = 130
 class WrongInput(click.ClickException):
     """What the user gave cannot be used; the message says why, in one line."""
 
-    exit_code = WRONG_INPUT
-
 
 def check_extras(error: BaseException | None) -> None:
     """Raise `WrongInput` if an error, or one of its causes, says which extra to install."""
@@ -112,33 +110,24 @@ def text(lines: str) -> None:
     _write(f"{printable(lines)}\n")
 
 
-def output(*parts: RenderableType) -> None:
-    """Print tables and styled text to stdout; text is taken without markup."""
+def output(part: RenderableType, *, wraps: bool = True) -> None:
+    """Print a table or styled text. It has no colour in a file or pipe, nor with `NO_COLOR`."""
     from rich.console import Console
 
-    console = Console(markup=False, highlight=False, soft_wrap=False)
+    console = Console(markup=False, highlight=False, soft_wrap=not wraps)
     if not console.is_terminal:
         console.width = _WIDTH
     with console.capture() as shown:
-        for part in parts:
-            console.print(part)
+        console.print(part)
     _write(shown.get())
 
 
-def story(lines: str) -> None:
-    """Print how a failure came about: what was found, until the first empty line, in colour.
-
-    There is none in a file or pipe, nor where `NO_COLOR` is set.
-    """
-    from rich.console import Console
+def story(lines: str, colour: str) -> None:
+    """Print the result of a search: what was found, until the first empty line, in colour."""
     from rich.text import Text
 
-    console = Console(markup=False, highlight=False, soft_wrap=True)
     finding, _, rest = printable(lines).partition("\n\n")
-    with console.capture() as shown:
-        console.print(Text(finding, style="red"))
-        console.print(Text(f"\n{rest}"))
-    _write(shown.get())
+    output(Text.assemble((finding, colour), f"\n\n{rest}"), wraps=False)
 
 
 def answer(content: str) -> None:
@@ -167,6 +156,7 @@ def error(lines: str) -> None:
     click.echo(printable(lines), err=True)
 
 
+json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 level_option: Final = click.option(
     "-l",
     "--log",

@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
 import click
 
 import effactor.cli._console as console
 from effactor.cli._console import FINE, FOUND, WrongInput
 from effactor.cli._targets import load_module
-from effactor.flow import BadFlow, to_json, to_mermaid, to_yaml
+from effactor.flow import BadFlow, to_mermaid
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.writing import schema
@@ -28,10 +28,7 @@ _REGISTRY = click.option(
     "modules",
     metavar="MODULE",
     multiple=True,
-    help=(
-        "Module with the agents and functions that the flow uses. Repeat the option for several "
-        "modules."
-    ),
+    help="Module with the agents and functions of the flow. It can be given several times.",
 )
 
 
@@ -42,7 +39,7 @@ _REGISTRY = click.option(
 )
 @click.pass_context
 def flow(context: click.Context) -> None:
-    """Check, draw and convert flows in YAML or JSON.
+    """Check and draw flows in YAML or JSON.
 
     \b
     effactor flow validate pipeline.yaml --registry shop.agents
@@ -56,62 +53,45 @@ def flow(context: click.Context) -> None:
 @flow.command(short_help="Check a flow without running it.")
 @_FILE
 @_REGISTRY
-@click.option("--json", "as_json", is_flag=True, help="Print the problems as JSON.")
+@console.json_option
 def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
     """Check the syntax, the names and the types of a flow.
 
     The flow does not run. Exit status 1 means that the flow has an error.
     """
     try:
-        check = partial(check_text, is_json=_is_json(file))
+        check = partial(check_text, is_json=file.suffix == ".json")
         problems = [str(problem) for problem in _read(file, modules, check)]
     except BadFlow as error:
         problems = list(error.problems)
     if as_json:
         console.text(json.dumps({"file": str(file), "ok": not problems, "problems": problems}))
-    elif problems:
-        console.text("\n".join(f"{file}: {problem}" for problem in problems))
     else:
-        console.text(f"{file}: no problems")
+        console.text("\n".join(f"{file}: {problem}" for problem in problems or ["no problems"]))
     return FOUND if problems else FINE
 
 
 @flow.command(short_help="Draw a flow.")
 @_FILE
 @_REGISTRY
-@click.option(
-    "--format",
-    "form",
-    type=click.Choice(["mermaid", "yaml", "json"]),
-    default="mermaid",
-    help="Output format.",
-)
-def draw(file: Path, modules: tuple[str, ...], form: Literal["mermaid", "yaml", "json"]) -> int:
-    """Draw a flow, or convert it to another format."""
+def draw(file: Path, modules: tuple[str, ...]) -> None:
+    """Draw a flow as a Mermaid diagram."""
     try:
-        found = _read(file, modules, from_json if _is_json(file) else from_yaml)
+        found = _read(file, modules, from_json if file.suffix == ".json" else from_yaml)
     except BadFlow as error:
         raise WrongInput(f"{file}: {error.problems[0]}") from None
-    write = to_yaml if form == "yaml" else to_json
-    text = to_mermaid(found) if form == "mermaid" else write(found, _registry(modules))
-    console.document(text.rstrip("\n"))
-    return FINE
+    console.document(to_mermaid(found).rstrip("\n"))
 
 
 @flow.command("schema", short_help="Print the JSON Schema of flows.")
 @_REGISTRY
-def print_schema(modules: tuple[str, ...]) -> int:
+def print_schema(modules: tuple[str, ...]) -> None:
     """Print the JSON Schema of flow files, for editors."""
     console.text(json.dumps(schema(_registry(modules) if modules else None), indent=2))
-    return FINE
 
 
 def _registry(modules: tuple[str, ...]) -> Registry:
     return Registry(*(load_module(name) for name in modules))
-
-
-def _is_json(file: Path) -> bool:
-    return file.suffix == ".json"
 
 
 def _read(file: Path, modules: tuple[str, ...], read: Callable[[str, Registry], A]) -> A:

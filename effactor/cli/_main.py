@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
@@ -21,7 +20,7 @@ _COMMANDS: Final = {
     "replay": ("_simulate", "Replay a failure from its token."),
     "dry-run": ("_run", "Show what a program would do, without running it."),
     "runs": ("_runs", "Show, signal, cancel, check and prune durable runs."),
-    "flow": ("_flow", "Check, draw and convert flows in YAML or JSON."),
+    "flow": ("_flow", "Check and draw flows in YAML or JSON."),
     "worker": ("_topics", "Run the agents of a stream processing app."),
     "topics": ("_topics", "Show the state of topics on a Redis server."),
 }
@@ -49,9 +48,9 @@ class _Commands(click.Group):
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
     epilog="Exit status: 0 success, 1 failure found, 2 wrong input or output, 130 interrupted.",
 )
-@click.option("--version", is_flag=True, help="Show the version and exit.")
+@click.version_option(package_name="effactor", message="%(prog)s %(version)s")
 @click.pass_context
-def cli(context: click.Context, *, version: bool) -> None:
+def cli(context: click.Context) -> None:
     """Run, test and draw actor workflows.
 
     MODULE:NAME is a name in a module. shop:checkout is the object that `from shop import checkout`
@@ -67,14 +66,6 @@ def cli(context: click.Context, *, version: bool) -> None:
     effactor worker bank.transfers -l info
     effactor topics lag --broker redis://localhost
     """  # noqa: D301 - \b is click's mark for lines to keep
-    if version:
-        from importlib import metadata  # here, because it is slow to import
-
-        try:
-            click.echo(f"effactor {metadata.version('effactor')}")
-        except metadata.PackageNotFoundError:  # run from a checkout that is not installed
-            click.echo("effactor (not installed)")
-        context.exit()
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
 
@@ -89,11 +80,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     Args:
         arguments: What follows the command's name; None takes it from the shell.
     """
-    given = list(sys.argv[1:] if arguments is None else arguments)
     try:
         try:
             with console.whole_output():
-                status: int | None = cli.main(given, prog_name="effactor", standalone_mode=False)
+                status: int | None = cli.main(arguments, "effactor", standalone_mode=False)
         except Exception as error:
             console.check_extras(error)
             raise

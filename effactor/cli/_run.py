@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
-import os
-import stat
 import sys
 import time
 from collections import Counter
@@ -19,17 +18,14 @@ from rich.text import Text
 
 import effactor.cli._console as console
 from effactor._quoting import printable
-from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, level_option
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, json_option, level_option
 from effactor.cli._targets import Target, check_runnable, load, nearest, perform, program_of, useful
 from effactor.errors import Livelock, MissingAnswer
 from effactor.programs._exits import Died
 from effactor.traces._formats import jsonable
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from rich.console import RenderableType
+    from collections.abc import Iterable, Iterator
 
     from effactor.traces._trace import Trace
 
@@ -53,13 +49,12 @@ class Lines:
                 if sys.stdin is None:  # a shell may close it: `effactor ... <&-`
                     raise WrongInput("cannot read -: the standard input is closed")
                 self._kept = list(_decoded(path, sys.stdin.buffer))
-            elif not stat.S_ISREG(os.stat(path).st_mode):  # noqa: PTH116 - "-" is no Path
+            elif not Path(path).is_file():
                 # A pipe can be read only once.
                 self._kept = list(self._read())
             self._count = sum(1 for _ in self)
         except FileNotFoundError:
-            folder = Path(path).parent
-            known = os.listdir(folder) if folder.is_dir() else []  # noqa: PTH208 - names
+            known = [each.name for each in Path(path).parent.glob("*")]
             raise WrongInput(f"there is no file {path}{nearest(Path(path).name, known)}") from None
         except OSError as error:
             raise WrongInput(f"cannot read {path}: {error.strerror}") from None
@@ -73,7 +68,7 @@ class Lines:
         return self._read() if self._kept is None else iter(self._kept)
 
     def _read(self) -> Iterator[str]:
-        with open(self._path, "rb") as file:  # noqa: PTH123 - see above
+        with Path(self._path).open("rb") as file:
             yield from _decoded(self._path, file)
 
 
@@ -89,61 +84,18 @@ def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
 _NOTES: Final = 8  # of one label, in the table
 
 
-class Outcomes:
-    """Counts outcomes.
-
-    Attributes:
-        total: How many there were.
-        counts: How many of each label, in the order of their first.
-        notes: Their notes that are not empty, by label.
-    """
-
-    def __init__(self) -> None:
-        self.total: int = 0
-        self.counts: Counter[str] = Counter()
-        self.notes: dict[str, list[str]] = {}
-
-    def count(self, label: str, note: str) -> None:
-        """Count one.
-
-        Args:
-            note: What else there is to say; empty for nothing.
-        """
-        self.total += 1
-        self.counts[label] += 1
-        if note:
-            self.notes.setdefault(label, []).append(note)
-
-    def in_words(self) -> str:
-        """Say it in one line."""
-        return ", ".join(f"{count:,} {label}" for label, count in self.counts.most_common())
-
-    def as_json(self) -> dict[str, Any]:
-        """Say it as plain data."""
-        return {
-            "total": self.total,
-            "outcomes": dict(self.counts.most_common()),
-            "notes": self.notes,
-        }
-
-    def table(self, seconds: float) -> RenderableType:
-        """Say it as a table, most frequent label first.
-
-        Returns:
-            The table; the first few notes of each label.
-        """
-        table = Table(box=box.SIMPLE, show_header=False, show_footer=True, pad_edge=False)
-        rate = f" ({self.total / seconds:,.0f}/s)" if seconds > 0 else ""
-        table.add_column(justify="right", style="bold", footer=f"{self.total:,}")
-        table.add_column(footer=f"in {seconds:.2f} s{rate}")
-        table.add_column(overflow="fold", style="dim")
-        for label, count in self.counts.most_common():
-            notes = self.notes.get(label, [])
-            shown = notes[:_NOTES]
-            if len(notes) > _NOTES:
-                shown.append(f"... and {len(notes) - _NOTES:,} more")
-            table.add_row(f"{count:,}", Text(printable(label)), Text(printable("\n".join(shown))))
-        return table
+def _table(counts: Counter[str], notes: dict[str, list[str]], seconds: float) -> Table:
+    """Show the labels of outcomes, the most frequent first, with the first few notes of each."""
+    table = Table(box=box.SIMPLE, show_header=False, show_footer=True, pad_edge=False)
+    table.add_column(justify="right", style="bold", footer=f"{counts.total():,}")
+    table.add_column(footer=f"in {seconds:.2f} s ({counts.total() / seconds:,.0f}/s)")
+    table.add_column(overflow="fold", style="dim")
+    for label, count in counts.most_common():
+        shown = notes.get(label, [])
+        if len(shown) > _NOTES:
+            shown = [*shown[:_NOTES], f"... and {len(shown) - _NOTES:,} more"]
+        table.add_row(f"{count:,}", Text(printable(label)), Text(printable("\n".join(shown))))
+    return table
 
 
 @click.command
@@ -151,7 +103,7 @@ class Outcomes:
 @click.option(
     "--input", "path", metavar="FILE", help="File with the input lines; - is standard input."
 )
-@click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+@json_option
 @level_option
 def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     """Run a program on asyncio, in a new actor system.
@@ -171,11 +123,20 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     found = load(target)
     lines = None if path is None else Lines(path)
     check_runnable(found, lines)
-    outcomes = Outcomes()
+    outcomes, notes, total = Counter[str](), dict[str, list[str]](), itertools.count(1)
+
+    def count(outcome: Any) -> None:
+        pair: Any = outcome
+        label, note = map(str, pair if isinstance(outcome, tuple) else (outcome, ""))
+        outcomes[label] += 1
+        if note:
+            notes.setdefault(label, []).append(note)
+        show(next(total))
+
     began = time.perf_counter()
     try:
         with console.progress(target, None if lines is None else len(lines)) as show:
-            answer = asyncio.run(_run(found, lines, outcomes, show))
+            answer = asyncio.run(perform(found, lines, count))
     except KeyboardInterrupt:
         _say_how_far(outcomes, lines, "interrupted")
         return INTERRUPTED
@@ -191,31 +152,21 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     seconds = time.perf_counter() - began
     if as_json:
         document: dict[str, Any] = {"target": target, "input": path, "seconds": round(seconds, 3)}
-        document |= outcomes.as_json() if answer is None else {"answer": jsonable(answer)}
+        counted = {"total": outcomes.total(), "outcomes": dict(outcomes.most_common())}
+        document |= counted | {"notes": notes} if answer is None else {"answer": jsonable(answer)}
         console.text(json.dumps(document, indent=2))
-    elif outcomes.total or lines is not None:
-        console.output(outcomes.table(seconds))
+    elif outcomes or lines is not None:
+        console.output(_table(outcomes, notes, seconds))
     elif answer is not None:
         console.answer(answer if isinstance(answer, str) else repr(answer))
     return FINE
 
 
-async def _run(
-    target: Target, lines: Lines | None, outcomes: Outcomes, show: Callable[[int], None]
-) -> Any:
-    def count(label: str, note: str) -> None:
-        outcomes.count(label, note)
-        show(outcomes.total)
-
-    async with ActorSystem(target.module.rpartition(".")[2]) as system:
-        return await perform(target, system, lines, count)
-
-
-def _say_how_far(outcomes: Outcomes, lines: Lines | None, what: str) -> None:
-    if outcomes.total or lines is not None:
+def _say_how_far(outcomes: Counter[str], lines: Lines | None, what: str) -> None:
+    if outcomes or lines is not None:
         of = "" if lines is None else f" of {len(lines):,}"
-        done = f": {outcomes.in_words()}" if outcomes.total else ""
-        what = f"{what} after {outcomes.total:,}{of}{done}"
+        done = ", ".join(f"{count:,} {label}" for label, count in outcomes.most_common())
+        what = f"{what} after {outcomes.total():,}{of}: {done}".removesuffix(": ")
     console.error(f"effactor: {what}")
 
 

@@ -1,145 +1,40 @@
-"""`effactor simulate` and `effactor replay`: try many schedules, or one again.
-
-The text of `--faults` is what stands between the parentheses of `Faults(...)`, where a kind alone
-stands for `kind=True`: `2, crash, drop='/account'`. What cannot be written so is given as
-MODULE:NAME.
-"""
+"""`effactor simulate` and `effactor replay`: try many schedules, or one again."""
 
 from __future__ import annotations
 
-import ast
 import json
 import re
 import time
-from inspect import signature
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
-from rich.text import Text
 
 import effactor.cli._console as console
-from effactor._quoting import printable, quoted
-from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, progress
-from effactor.cli._targets import check_scenario, load, nearest, useful
+from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, json_option, progress
+from effactor.cli._targets import load, load_scenario, useful
 from effactor.errors import BadToken, Violation
-from effactor.faults._budget import Faults
-from effactor_interpreters.simulation.choices.conditions import (
-    MAX_DELAY,
-    TASK_ORDERS,
-)
+from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS, times
 from effactor_interpreters.simulation.events.in_flight import ORDERS
-from effactor_interpreters.simulation.exploration.explore import (
-    Failure,
-    Verdict,
-    explore,
-    reach_in_words,
-)
+from effactor_interpreters.simulation.exploration.explore import Verdict, explore
 from effactor_interpreters.simulation.exploration.replay import replay as run_again
 from effactor_interpreters.simulation.reports.diagram import sequence
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
-from effactor_interpreters.simulation.strategies import STRATEGIES, strategy_of
+from effactor_interpreters.simulation.strategies import STRATEGIES
 
-if TYPE_CHECKING:
-    from rich.console import RenderableType
-
-
-_KNOWN = tuple(signature(Faults).parameters)
-_TARGET = re.compile(r"[\w.]+:[\w.]+")
-
-
-def faults_of(text: str) -> Faults:
-    """Read what may go wrong."""
-    if _TARGET.fullmatch(text):
-        value = load(text).value
-        if not isinstance(value, Faults):
-            raise WrongInput(f"--faults: {text} must be a Faults object, got {quoted(value)}")
-        return value
-    try:
-        budget, kinds = _read(text)
-        for kind in kinds:
-            if kind not in _KNOWN:
-                raise ValueError(f"there is no fault {kind!r}{nearest(kind, _KNOWN)}")
-        return Faults(*budget, **kinds)
-    except (SyntaxError, TypeError, ValueError) as error:
-        said = error.msg if isinstance(error, SyntaxError) else str(error)
-        raise WrongInput(
-            f"--faults {text!r}: {said}; write it as in --faults \"2, crash, drop='/account'\""
-        ) from None
-
-
-def _read(text: str) -> tuple[list[Any], dict[str, Any]]:
-    call = ast.parse(f"Faults({text})", mode="eval").body
-    if not isinstance(call, ast.Call) or not isinstance(call.func, ast.Name):
-        raise ValueError(  # noqa: TRY004 - it is the text that is wrong
-            "there is a closing parenthesis without an opening one"
-        )
-    budget: list[Any] = []
-    kinds: dict[str, Any] = {}
-    for argument in call.args:
-        if isinstance(argument, ast.Name):
-            kinds[argument.id] = True
-        else:
-            budget.append(_value(argument))
-    for keyword in call.keywords:
-        kinds[str(keyword.arg)] = _value(keyword.value)
-    return budget, kinds
-
-
-def _value(node: ast.expr) -> Any:
-    try:
-        return ast.literal_eval(node)
-    except ValueError:
-        said = ast.unparse(node)
-        raise ValueError(
-            f"{said} must be a number, or a text in quotes such as '/account'"
-        ) from None
-
-
-def _a_strategy(_context: click.Context, _option: click.Parameter, name: str) -> str:
-    try:
-        strategy_of("", name, 0)
-    except ValueError as error:
-        raise click.BadParameter(str(error).removeprefix(": strategy ")) from None
-    return name
-
-
-def _a_pattern(
-    _context: click.Context, _option: click.Parameter, text: str | None
-) -> re.Pattern[str] | None:
-    try:
-        return None if text is None else re.compile(text)
-    except re.error as error:
-        raise click.BadParameter(f"{text!r} is not a regular expression: {error}") from None
-
-
-def _in_a_folder(
-    _context: click.Context, _option: click.Parameter, file: Path | None
-) -> Path | None:
-    if file is not None and not file.parent.is_dir():
-        raise click.BadParameter(f"there is no folder {str(file.parent)!r}")
-    return file
+_COUNT = click.IntRange(min=1)
+_SECONDS = click.FloatRange(min=0, min_open=True)
+_SCENARIO = click.argument("target", metavar="MODULE:SCENARIO")
 
 
 @click.command
-@click.argument("target", metavar="MODULE:SCENARIO")
-@click.option(
-    "--schedules",
-    type=click.IntRange(min=1),
-    default=2000,
-    help="Largest number of schedules to try.",
-)
-@click.option(
-    "--seed",
-    type=click.IntRange(min=0),
-    default=0,
-    help="Seed of the random schedules. The same seed tries the same schedules.",
-)
+@_SCENARIO
+@click.option("--schedules", type=_COUNT, default=2000, help="Largest number of schedules.")
+@click.option("--seed", type=click.IntRange(min=0), default=0, help="Seed of the schedules.")
 @click.option(
     "--strategy",
     default="portfolio",
     metavar="NAME",
-    callback=_a_strategy,
     help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or with a depth, as in 'pct(2)'.",
 )
 @click.option(
@@ -150,66 +45,26 @@ def _in_a_folder(
 )
 @click.option(
     "--max-delay",
-    type=click.FloatRange(min=0),
     default=MAX_DELAY,
     metavar="SECONDS",
     help="By how much in all sleeps, packets and messages may be late in one run; inf is allowed.",
 )
-@click.option(
-    "--delivery",
-    type=click.Choice(ORDERS),
-    default="fifo",
-    help="Order in which messages arrive.",
-)
+@click.option("--delivery", type=click.Choice(ORDERS), default="fifo", help="Order of messages.")
 @click.option("--lossy", is_flag=True, help="Any message may be lost.")
 @click.option("--duplicating", is_flag=True, help="Any message may be delivered twice.")
-@click.option(
-    "--faults",
-    metavar="FAULTS",
-    help="Faults to inject: the arguments of Faults, or MODULE:NAME of a Faults object.",
-)
-@click.option(
-    "--max-steps",
-    type=click.IntRange(min=1),
-    default=MAX_STEPS,
-    help="Number of steps after which a schedule counts as a livelock.",
-)
-@click.option(
-    "--jobs",
-    type=click.IntRange(min=1),
-    default=1,
-    help="Number of parallel processes.",
-)
-@click.option(
-    "--budget",
-    type=click.FloatRange(min=0, min_open=True),
-    metavar="SECONDS",
-    help="Time limit for the search.",
-)
+@click.option("--faults", metavar="MODULE:NAME", help="A Faults object with the faults to inject.")
+@click.option("--max-steps", type=_COUNT, default=MAX_STEPS, help="More steps are a livelock.")
+@click.option("--jobs", type=_COUNT, default=1, help="Number of parallel processes.")
+@click.option("--budget", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
 @click.option(
     "--html",
     type=click.Path(dir_okay=False, writable=True, path_type=Path),
     metavar="FILE",
-    callback=_in_a_folder,
     help="Also write a failure to this HTML file, next to a run that passes.",
 )
-@click.option(
-    "--redact",
-    metavar="REGEX",
-    callback=_a_pattern,
-    help="Remove matching text from the HTML file, such as card numbers.",
-)
-@click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-def simulate(
-    target: str,
-    schedules: int,
-    faults: str | None,
-    html: Path | None,
-    redact: re.Pattern[str] | None,
-    *,
-    as_json: bool,
-    **options: Any,  # those of `explore`
-) -> int:
+@click.option("--redact", metavar="REGEX", help="Text to remove from the HTML file.")
+@json_option
+def simulate(target: str, html: Path | None, *, as_json: bool, **options: Any) -> int:
     """Run a scenario under many schedules, on virtual time, until one fails.
 
     A scenario is a function, def scenario(sim). It spawns actors, runs programs and checks the
@@ -218,14 +73,19 @@ def simulate(
     \b
     effactor simulate shop:never_oversold
     effactor simulate shop:oversells --schedules 10000 --seed 7 --strategy random
-    effactor simulate shop:never_oversold --faults "2, crash, drop='/inventory'"
+    effactor simulate shop:never_oversold --faults shop:CRASHES
     effactor simulate shop:never_oversold --schedules 1000000 --jobs 4 --budget 600
 
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    found = load(target)
-    check_scenario(found)
-    permitted = None if faults is None else faults_of(faults)
+    scenario, faults, redact = load_scenario(target), options.pop("faults"), options.pop("redact")
+    options["faults"], schedules = faults and load(faults).value, options["schedules"]
+    if html is not None and not html.parent.is_dir():
+        raise WrongInput(f"--html: there is no folder {str(html.parent)!r}")
+    try:
+        redact = redact and re.compile(redact)
+    except re.error as error:
+        raise WrongInput(f"--redact: {redact!r} is not a regular expression: {error}") from None
     began = time.perf_counter()
     tried = 0
     with progress(f"{target}: schedules", schedules) as show:
@@ -236,7 +96,7 @@ def simulate(
             show(runs)
 
         try:
-            verdict = explore(found.value, schedules, faults=permitted, progress=count, **options)
+            verdict = explore(scenario, progress=count, **options)
         except (TypeError, ValueError) as error:
             # About the arguments: what the scenario itself raises is in the verdict.
             raise WrongInput(f"simulate: {str(error).removeprefix('explore: ')}") from None
@@ -248,9 +108,10 @@ def simulate(
     if as_json:
         console.text(json.dumps(_as_json(target, verdict, seconds), indent=2))
     elif verdict.failure is None:
-        console.output(*_passed(target, verdict, seconds))
+        console.story(_passed(target, verdict, seconds), "green")
     else:
-        console.story(_failed(target, verdict.failure))
+        replays = f"effactor replay {target} {verdict.failure.token}"
+        console.story(f"{verdict.failure.explain()}\n           {replays}", "red")
     if html is not None and verdict.failure is not None:
         try:
             verdict.failure.html(html, redact=redact)
@@ -259,60 +120,29 @@ def simulate(
     return FINE if verdict.ok else FOUND
 
 
-def _passed(target: str, verdict: Verdict, seconds: float) -> list[RenderableType]:
-    headline = Text(f"{target}: no failure in {_several(verdict.runs, 'run')}", style="bold green")
-    if verdict.exhausted:
-        scope = "all schedules were tried"
-    else:
-        scope = _several(verdict.distinct, "different schedule")
-        if verdict.bound is not None:
-            scope += (
-                f"; including all with up to {_several(verdict.bound, 'deviation')} from the "
-                "default order"
-            )
-    per_second = f": {verdict.runs / seconds:,.0f} runs/s" if seconds > 0 else ""
-    conditions = verdict.conditions.in_words(verdict.injected)
+def _passed(target: str, verdict: Verdict, seconds: float) -> str:
     lines = [
-        scope,
-        ", ".join([verdict.strategy, f"seed {verdict.seed}", *conditions]),
-        *([f"faults: {verdict.conditions.counted(verdict.injected)}"] if verdict.injected else []),
-        *([reach_in_words(verdict.out_of_reach)] if verdict.out_of_reach else []),
-        *(f"not tried: {what}" for what in verdict.left_out),
-        f"{_several(verdict.steps, 'step')} in {seconds:.2f} s{per_second}",
-        *(f"happened {_several(count, 'time')}: {name}" for name, count in verdict.hits.items()),
+        *str(verdict).split("; "),
+        f"{verdict.steps:,} steps in {seconds:.2f} s: {verdict.runs / seconds:,.0f} runs/s",
+        *(f"happened {times(count)}: {name}" for name, count in verdict.hits.items()),
     ]
-    return [headline, *(Text(printable(f"  {line}")) for line in lines)]
-
-
-def _failed(target: str, failure: Failure) -> str:
-    return f"{failure.explain()}\n           effactor replay {target} {failure.token}"
-
-
-def _several(count: int, noun: str) -> str:
-    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+    runs = f"{verdict.runs:,} run{'' if verdict.runs == 1 else 's'}"
+    return f"{target}: no failure in {runs}\n\n  " + "\n  ".join(lines)
 
 
 def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
+    same = "ok", "distinct", "exhausted", "bound", "steps", "strategy", "seed", "hits", "left_out"
     document: dict[str, Any] = {
         "target": target,
-        "ok": verdict.ok,
+        **{name: getattr(verdict, name) for name in same},
         "schedules": verdict.runs,
-        "distinct": verdict.distinct,
-        "exhausted": verdict.exhausted,
-        "bound": verdict.bound,
-        "steps": verdict.steps,
         "seconds": round(seconds, 3),
-        "strategy": verdict.strategy,
-        "seed": verdict.seed,
         "conditions": verdict.conditions.in_words(verdict.injected),
         "out_of_reach": verdict.out_of_reach,
-        "left_out": verdict.left_out,
         "faults": verdict.injected,
-        "hits": verdict.hits,
         "failure": None,
     }
-    failure = verdict.failure
-    if failure is not None:
+    if (failure := verdict.failure) is not None:
         document["failure"] = {
             "type": type(failure.error).__name__,
             "message": str(failure.error),
@@ -325,12 +155,11 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
 
 
 @click.command
-@click.argument("target", metavar="MODULE:SCENARIO")
+@_SCENARIO
 @click.argument("token")
 @click.option("--guided", is_flag=True, help="Find the same events although the code has changed.")
 @click.option("--trace", "everything", is_flag=True, help="Print the complete trace.")
-@click.option("--json", "as_json", is_flag=True, help="Print the run as JSON.")
-def replay(target: str, token: str, *, guided: bool, everything: bool, as_json: bool) -> int:
+def replay(target: str, token: str, *, guided: bool, everything: bool) -> int:
     """Replay a failure from its token.
 
     \b
@@ -339,17 +168,12 @@ def replay(target: str, token: str, *, guided: bool, everything: bool, as_json: 
 
     Exit status 1 means that the scenario failed again.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    found = load(target)
-    check_scenario(found)
     try:
-        run = run_again(found.value, token, mode="guided" if guided else "strict")
+        run = run_again(load_scenario(target), token, mode="guided" if guided else "strict")
     except BadToken as error:
         raise WrongInput(_with_options(str(error))) from None
     console.check_extras(run.error)
-    if as_json:
-        console.text(json.dumps(_run_as_json(target, run), indent=2))
-    else:
-        console.text("\n".join(_story(target, run, everything=everything)))
+    console.text("\n".join(_story(target, run, everything=everything)))
     return FINE if run.ok else FOUND
 
 
@@ -373,19 +197,3 @@ def _story(target: str, run: Run[Any], *, everything: bool) -> list[str]:
         marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")
         lines += [f"  {line}".rstrip() for line in sequence(run.trace, marks, ending)]
     return [*lines, "", f"  {run.steps:,} steps, digest {run.digest}"]
-
-
-def _run_as_json(target: str, run: Run[Any]) -> dict[str, Any]:
-    error = run.error
-    return {
-        "target": target,
-        "ok": run.ok,
-        "error": None
-        if error is None
-        else {"type": type(error).__name__, "message": _with_options(str(error))},
-        "token": run.token,
-        "steps": run.steps,
-        "digest": run.digest,
-        "deviations": list(run.deviations),
-        "trace": json.loads(run.trace.to_json(indent=None)),
-    }

@@ -24,7 +24,7 @@ import traceback
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -35,6 +35,7 @@ from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
 
     from effactor.cli._run import Lines
     from effactor.programs._program import Program
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,18 +62,13 @@ class Target:
 
 def load(text: str) -> Target:
     """Import what has a name, also from the current folder."""
-    module_name, colon, name = text.partition(":")
-    if not colon or not module_name or not name:
+    module_name, _, name = text.partition(":")
+    if not module_name or not name:
         raise WrongInput(f"{text!r} must have the form MODULE:NAME, such as shop:checkout")
     if "/" in module_name or module_name.endswith(".py"):
         dotted = module_name.removesuffix(".py").strip("./").replace("/", ".")
         raise WrongInput(f"{module_name} is a file; name its module: {dotted}:{name}")
-    if not all(part.isidentifier() for part in module_name.split(".")):
-        raise WrongInput(
-            f"{text!r} must have the form MODULE:NAME, but {module_name!r} cannot be the name of a "
-            "module"
-        )
-    value: Any = _imported(module_name)
+    value: Any = load_module(module_name)
     reached = module_name
     for part in name.split("."):
         try:
@@ -82,6 +77,11 @@ def load(text: str) -> Target:
             near = nearest(part, dir(value))
             raise WrongInput(f"{reached} has no {part!r}{near}") from None
         reached = f"{reached}.{part}"
+    if isinstance(value, Flow):
+        raise WrongInput(
+            f"{text} is a flow, which needs an input; name a program, such as "
+            f"{name}.to_program(input), or a function that returns a program"
+        )
     return Target(text, module_name, value)
 
 
@@ -89,19 +89,6 @@ def load_module(name: str) -> ModuleType:
     """Import a module, also from the current folder."""
     if not all(part.isidentifier() for part in name.split(".")):
         raise WrongInput(f"{name!r} cannot be the name of a module, such as shop.agents")
-    return _imported(name)
-
-
-def nearest(wanted: str, known: Iterable[str]) -> str:
-    """Suggest what was meant.
-
-    Returns:
-        Text to append, such as `; did you mean 'checkout'?`; empty if nothing is near.
-    """
-    return did_you_mean(wanted, (name for name in known if not name.startswith("_")), 1)
-
-
-def _imported(name: str) -> ModuleType:
     here = os.getcwd()  # noqa: PTH109 - sys.path holds texts
     if here not in sys.path:
         # Last: a file of this folder must not run in place of an installed module.
@@ -124,6 +111,15 @@ def _imported(name: str) -> ModuleType:
         raise _import_failed(name, error) from None
 
 
+def nearest(wanted: str, known: Iterable[str]) -> str:
+    """Suggest what was meant.
+
+    Returns:
+        Text to append, such as `; did you mean 'checkout'?`; empty if nothing is near.
+    """
+    return did_you_mean(wanted, (name for name in known if not name.startswith("_")), 1)
+
+
 def _tell_if_hidden(name: str) -> None:
     """Warn if the current folder has the module, but an installed one comes first."""
     file, top = Path(*name.split(".")), Path(name.partition(".")[0])
@@ -144,8 +140,7 @@ def _import_failed(name: str, error: BaseException) -> WrongInput:
     said = error.msg if isinstance(error, SyntaxError) else str(error)
     first = said.splitlines()[0] if said else ""
     what = f"cannot import {name}: {type(error).__name__}: {first}".rstrip(": ")
-    where = place(error)
-    return WrongInput(f"{what} ({where})" if where else what)
+    return WrongInput(what + _place(error))
 
 
 _KNOWN: Final = frozenset({"system", "lines"})
@@ -187,21 +182,20 @@ def program_of(target: Target) -> Program[Any, Any, Any]:
     return made
 
 
-def check_scenario(target: Target) -> None:
-    """Refuse what cannot be simulated."""
+def load_scenario(text: str) -> Any:
+    """Import a scenario or a program; refuse what cannot be simulated."""
     advice = "name a program, or a function such as def scenario(sim)"
-    function = target.value
-    if is_program(function):
-        return
-    _refuse_flow(target)
+    if is_program(function := load(text).value):
+        return function
     if not inspect.isroutine(function):
-        raise WrongInput(f"{target.text} must be a scenario, got {_kind(function)}; {advice}")
+        raise WrongInput(f"{text} must be a scenario, got {_kind(function)}; {advice}")
     from effactor_interpreters.simulation.scenario.arguments import as_scenario
 
     try:
-        as_scenario(target.text, function)
+        as_scenario(text, function)
     except TypeError as error:
         raise WrongInput(str(error)) from None
+    return function
 
 
 def _wanted(target: Target) -> dict[str, bool]:
@@ -209,7 +203,6 @@ def _wanted(target: Target) -> dict[str, bool]:
     function = target.value
     if is_program(function):
         return {}
-    _refuse_flow(target)
     if isinstance(function, type) or not callable(function):
         raise WrongInput(
             f"{target.text} must be a program or a function that returns a program, got "
@@ -231,15 +224,6 @@ def _wanted(target: Target) -> dict[str, bool]:
     return wanted
 
 
-def _refuse_flow(target: Target) -> None:
-    if isinstance(target.value, Flow):
-        name = target.text.partition(":")[2]
-        raise WrongInput(
-            f"{target.text} is a flow, which needs an input; name a program, such as "
-            f"{name}.to_program(input), or a function that returns a program"
-        )
-
-
 def _kind(value: object) -> str:
     if value is None:
         return "None"
@@ -249,36 +233,26 @@ def _kind(value: object) -> str:
     return f"{'an' if name[0] in 'aeiouAEIOU' else 'a'} {name}"
 
 
-async def perform(
-    target: Target, system: ActorSystem, lines: Lines | None, count: Callable[[str, str], None]
-) -> Any:
+async def perform(target: Target, lines: Lines | None, count: Callable[[Any], None]) -> Any:
     """Run a target that `check_runnable` has passed, and count its outcomes if it yields any."""
     made: Any = target.value
-    if not is_program(made):
-        available = {"system": system, "lines": lines}
-        made = made(**{n: available[n] for n in _wanted(target) if available[n] is not None})
-    if inspect.iscoroutine(made):
-        made = await made
-    if is_program(made):
-        return await system.run_free(made)
-    if inspect.isasyncgen(made):
-        async with contextlib.aclosing(made):
-            async for outcome in made:
-                count(*_labelled(outcome))
-        return None
-    if inspect.isgenerator(made):
-        with contextlib.closing(made):
-            for outcome in made:
-                count(*_labelled(outcome))
-        return None
-    return made
-
-
-def _labelled(outcome: Any) -> tuple[str, str]:
-    if isinstance(outcome, tuple):
-        label, note = cast("tuple[object, object]", outcome)
-        return str(label), str(note)
-    return str(outcome), ""
+    async with ActorSystem(target.module.rpartition(".")[2]) as system:
+        if not is_program(made):
+            available = {"system": system, "lines": lines}
+            made = made(**{n: available[n] for n in _wanted(target) if available[n] is not None})
+        if inspect.iscoroutine(made):
+            made = await made
+        if inspect.isasyncgen(made):
+            async with contextlib.aclosing(made):
+                async for outcome in made:
+                    count(outcome)
+        elif inspect.isgenerator(made):
+            with contextlib.closing(made):
+                for outcome in made:
+                    count(outcome)
+        else:
+            return await system.run_free(made) if is_program(made) else made
+    return None
 
 
 _MACHINERY: Final = (
@@ -313,20 +287,13 @@ def _all(found: traceback.TracebackException) -> Iterator[traceback.TracebackExc
             yield from _all(other)
 
 
-def place(error: BaseException) -> str:
-    """Say in which line of the user's code an exception was raised.
-
-    Returns:
-        Text such as `shop.py, line 41`; empty if no line of the user's is known.
-    """
+def _place(error: BaseException) -> str:
+    """Return the line of the user's code that has raised, as ` (shop.py, line 41)`, or nothing."""
+    frames = traceback.extract_tb(error.__traceback__)
+    places = [(it.filename, it.lineno) for it in frames if is_users(it.filename)]
     if isinstance(error, SyntaxError):
-        return f"{_near(error.filename or '?')}, line {error.lineno}"
-    for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        if is_users(frame.filename) and not frame.filename.startswith(_MACHINERY):
-            return f"{_near(frame.filename)}, line {frame.lineno}"
+        places = [(error.filename or "?", error.lineno)]
+    for file, line in reversed(places):
+        if not file.startswith(_MACHINERY):
+            return f" ({file.removeprefix(f'{Path.cwd()}{os.sep}')}, line {line})"
     return ""
-
-
-def _near(file: str) -> str:
-    path = Path(file)
-    return str(path.relative_to(Path.cwd())) if path.is_relative_to(Path.cwd()) else file

@@ -34,7 +34,12 @@ _CHOICE: Final = (
 _ALL: Final = click.Option(["--all", "every"], is_flag=True, help="Those of all topics.")
 
 
-@click.group("dead-letters", no_args_is_help=False)
+@click.group
+def topics() -> None:
+    """Show the state of topics on Redis or Kafka."""
+
+
+@topics.group("dead-letters", no_args_is_help=False)
 def dead_letters() -> None:
     """List, send again and drop the messages that groups and mailboxes have given up.
 
@@ -113,14 +118,6 @@ def _row(letter: StoredLetter) -> dict[str, Any]:
     row = {name: getattr(letter, name) for name in ("id", "topic", "group", "key", "reason")}
     kind, text = letter.message.type_name, letter.message.data.decode(errors="backslashreplace")
     return row | {"time": letter.time.isoformat(), "type": kind, "message": text}
-
-
-@click.group
-def topics() -> None:
-    """Show the state of topics on Redis or Kafka."""
-
-
-topics.add_command(dead_letters)
 
 
 @topics.command("lag", params=[*SERVER])

@@ -102,13 +102,10 @@ def test_alone_it_prints_its_help(shell: Shell) -> None:
     assert "\n  validate  Check a flow without running it.\n" in result.out
 
 
-def test_a_flow_is_drawn_and_written_in_other_forms(shell: Shell) -> None:
-    draw = ("flow", "draw", "good.yaml", "--registry", "staff", "--format")
-    assert 'n0(["Search"])' in shell.effactor(*draw, "mermaid").out
-    assert json.loads(shell.effactor(*draw, "json").out)["flow"] == [
-        *("Search", {"map": "join"}, "Writer")
-    ]
-    assert "- map: join" in shell.effactor(*draw, "yaml").out
+def test_a_flow_is_drawn(shell: Shell) -> None:
+    assert (
+        'n0(["Search"])' in shell.effactor("flow", "draw", "good.yaml", "--registry", "staff").out
+    )
 
 
 def test_the_schema_has_the_names(shell: Shell) -> None:

@@ -99,7 +99,6 @@ CASES = [
     ("msgspec", "topics", "worker needy"),
     ("yaml", "yaml", "flow validate flow.yaml"),
     ("yaml", "yaml", "flow draw flow.yaml"),
-    ("yaml", "yaml", "flow draw flow.json --format yaml --registry steps"),
     (
         "asyncpg",
         "postgres",

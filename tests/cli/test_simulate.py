@@ -88,14 +88,9 @@ def test_a_failure_is_told_with_the_command_that_replays_it(shell: Shell) -> Non
 
 def test_a_replay_shows_the_same_run_each_time(shell: Shell) -> None:
     token = token_in(shell.effactor("simulate", "race:race").out)
-    first, second = (shell.effactor("replay", "race:race", token, "--json") for _ in "12")
+    first, second = (shell.effactor("replay", "race:race", token, "--trace") for _ in "12")
     assert first == second
-    document = json.loads(first.out)
-    assert document["ok"] is False
-    assert document["token"] == token
-    assert document["error"]["type"] == "Violation"
-    asked = [r["source"] for r in document["trace"]["records"] if r["kind"] == "ask"]
-    assert asked == ["/b#1", "/a#1"]
+    assert re.search(r"steps, digest \w+\n$", first.out)
 
 
 def test_a_changed_scenario_is_replayed_by_what_is_alike(shell: Shell) -> None:
@@ -135,6 +130,8 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
         from race import Last
 
         LOSS = Faults(drop="/last")
+        HARMLESS = Faults(2, pause=True, crash="/nobody")
+        BUGGIFY = Faults(buggify=True)
 
         def arrives(sim):
             last = sim.spawn(Last, "last")
@@ -152,46 +149,23 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
             ["--delivery", "unordered"],
             "seed 0, order any, max_delay 1 s, delivery unordered, no faults",
         ),
-        (["--faults", "2, pause, crash='/nobody'"], "faults: crash never (only /nobody), pause "),
+        (["--faults", "network:HARMLESS"], "faults: crash never (only /nobody), pause "),
     ):
         result = shell.effactor("simulate", "network:arrives", *options)
         assert result.status == 0, options
         assert said in result.out
     document = json.loads(
-        shell.effactor("simulate", "network:arrives", "--faults", "buggify", "--json").out
+        shell.effactor("simulate", "network:arrives", "--faults", "network:BUGGIFY", "--json").out
     )
     assert document["conditions"] == ["order any", "max_delay 1 s", "at most 1 fault"]
     assert document["faults"] == {"buggify": 0}
-
-
-@pytest.mark.parametrize(
-    ("faults", "said"),
-    [
-        (
-            "2, crush",
-            "'2, crush': there is no fault 'crush'; did you mean 'crash'?; write it as in",
-        ),
-        ("0, crash", "a budget of 0 permits no crash"),
-        ("crash==", "invalid syntax"),
-        ("crash=oops,", "oops must be a number, or a text in quotes"),
-        ("crash=open('x')", "open('x') must be a number, or a text in quotes"),
-        ("1) + (2", "there is a closing parenthesis without an opening one"),
-        ("race:fine", "race:fine must be a Faults object, got <function fine"),
-    ],
-)
-def test_wrong_faults_get_one_line(shell: Shell, faults: str, said: str) -> None:
-    result = shell.effactor("simulate", "race:fine", "--faults", faults)
-    assert result.status == 2
-    assert result.err.startswith("effactor: --faults")
-    assert said in result.err
-    assert result.err.count("\n") == 1
 
 
 def test_an_exhausted_scenario_says_so(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:program_itself")
     assert result.status == 0
     assert result.out.startswith("race:program_itself: no failure in 1 run\n")
-    assert "all schedules were tried" in result.out
+    assert "all schedules tried" in result.out
 
 
 def test_json_says_what_a_script_needs(shell: Shell) -> None:
@@ -333,7 +307,8 @@ def test_a_page_that_cannot_be_written_costs_nothing_else(shell: Shell) -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        (["--strategy", "pct(x)"], "invalid value for '--strategy': must be one of portfolio, "),
+        (["--strategy", "pct(x)"], "strategy must be one of portfolio, "),
+        (["--faults", "race:fine"], "faults must be Faults(...), as in Faults(crash=True), got <f"),
         (["--strategy", "exhaustive", "--jobs", "2"], "jobs"),
         (["--budget", "0"], "--budget"),
         (["--redact", "("], "'(' is not a regular expression"),

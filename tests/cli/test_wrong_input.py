@@ -69,7 +69,7 @@ def files(shell: Shell) -> None:
         ("run stall", "effactor: 'stall' must have the form MODULE:NAME, such as "),
         ("run stall:", "effactor: 'stall:' must have the form MODULE:NAME, such as "),
         ("run ./stall.py:nap", "effactor: ./stall.py is a file; name its module: stall:nap"),
-        ("run my-shop:x", "effactor: 'my-shop:x' must have the form MODULE:NAME, but 'my-s"),
+        ("run my-shop:x", "effactor: 'my-shop' cannot be the name of a module, such as "),
         ("run stlal:nap", "effactor: there is no module 'stlal' in "),
         ("run stall.till:nap", "effactor: there is no module 'stall.till' in "),
         ("run stall:chekout", "effactor: stall has no 'chekout'; did you mean 'checkout'?"),
@@ -114,7 +114,7 @@ def files(shell: Shell) -> None:
         ("simulate stall:scenario --schedules 0", "effactor simulate: invalid value for '--sched"),
         ("simulate stall:scenario --schedules few", "effactor simulate: invalid value for '--sch"),
         ("simulate stall:scenario --seed -1", "effactor simulate: invalid value for '--seed': -1 "),
-        ("simulate stall:scenario --strategy luck", "effactor simulate: invalid value for '--str"),
+        ("simulate stall:scenario --strategy luck", "effactor: simulate: strategy must be one of "),
         ("simulate stall:scenario --order now", "effactor simulate: invalid value for '--order': "),
         # tokens
         ("replay stall:scenario", "effactor replay: missing argument 'TOKEN' (see effactor repla"),
