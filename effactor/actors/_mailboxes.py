@@ -147,19 +147,14 @@ class Mailbox(ABC):
         """Create the inbox of one actor. None stands for the default inbox without a limit."""
 
 
-def _check(mailbox: Any) -> None:
-    """Check the fields."""
-    where = type(mailbox).__name__
+def _check(mailbox: Any, default: Overflow) -> None:
+    """Check the fields. Another `overflow` than the *default* needs a capacity."""
+    where, overflow = type(mailbox).__name__, mailbox.overflow
     if mailbox.capacity is not None:
         count(where, "capacity", mailbox.capacity, hint="; use None for no limit")
-    check_choice(where, "overflow", mailbox.overflow, get_args(Overflow))
+    check_choice(where, "overflow", overflow, get_args(Overflow))
     check_choice(where, "order", mailbox.order, get_args(Order))
     seconds(where, "time_to_live", mailbox.time_to_live)
-
-
-def _check_full(mailbox: Any, default: Overflow) -> None:
-    """Check that `overflow` is only set together with a capacity."""
-    where, overflow = type(mailbox).__name__, mailbox.overflow
     if mailbox.capacity is None and overflow != default:
         raise ValueError(
             f"{where}: overflow={overflow!r} needs a capacity, because a mailbox without capacity "
@@ -191,8 +186,7 @@ class MemoryMailbox(Mailbox):
 
     def __post_init__(self) -> None:
         """Check the fields."""
-        _check(self)
-        _check_full(self, "block")
+        _check(self, "block")
 
     @override
     def open(self) -> Inbox | None:
@@ -252,7 +246,6 @@ class ThreadedMailbox(Mailbox):
 
     def __post_init__(self) -> None:
         """Check the fields."""
-        _check(self)
         if self.order != "fifo":
             raise ValueError(
                 f"ThreadedMailbox: order must be 'fifo', got {quoted(self.order)}; for another "
@@ -264,7 +257,7 @@ class ThreadedMailbox(Mailbox):
                 "use 'reject', 'drop_newest' or 'drop_oldest', or tell_threadsafe to an actor "
                 "with a MemoryMailbox"
             )
-        _check_full(self, "reject")
+        _check(self, "reject")
 
     @override
     def open(self) -> Inbox:

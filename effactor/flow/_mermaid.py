@@ -13,7 +13,7 @@ from typing import Any, Final, TypeAlias
 import effactor.flow._nodes as nodes
 from effactor.flow._flow import Flow, a_flow, is_flow
 from effactor.flow._step_table import chain_of, inner_first
-from effactor.programs._operation import name_of_function
+from effactor.programs._names import name_of_function
 from effactor.traces._formats import MARKDOWN, escaped
 
 _MOST: Final = 200

@@ -34,7 +34,7 @@ from effactor.programs._conversions import from_result
 from effactor.programs._do import Do, program
 from effactor.programs._environment import Call, free_log
 from effactor.programs._exits import Cancellation
-from effactor.programs._operation import name_of_function
+from effactor.programs._names import name_of_function
 from effactor.programs._program import Fail, FlatMap, Lash, Map, Named, Program, Pure, Refine, fail
 from effactor.programs._resources import bracket
 from effactor.programs._retries import Retry, TimedOut

@@ -1,20 +1,16 @@
-"""`Operation`, the base class of all operations; the checks of their arguments; names in texts."""
+"""`Operation`, the base class of all operations, and the checks of their arguments."""
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable
-from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
-from uuid import UUID
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, check_type
-from effactor._quoting import error_text, one_line, quoted
-from effactor.programs._program import Block, Named, Program
-from effactor.programs._structure import in_words
+from effactor._quoting import quoted
+from effactor.programs._program import Program
 from effactor.programs._typevars import E_co
 
 # With a default, so that a handler can annotate its argument as `Ask`.
@@ -119,49 +115,6 @@ def check_spawn(
     raise ValueError(
         f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
     )
-
-
-_DEPTH: Final = 100  # names are made often, and a program may be thousands of nodes deep
-
-
-def name_of(program: Any) -> str:
-    """Return the name of a program: from `named` or its do-block, else its innermost operation."""
-    for _ in range(_DEPTH):
-        if isinstance(program, Named):
-            return program.name.replace("/", "|")
-        if isinstance(program, Block):
-            return program.function.__qualname__.rpartition(".")[2]
-        source = getattr(program, "source", None)
-        if source is None:
-            break
-        program = source
-    return in_words(program.__class__).replace(" ", "_")
-
-
-def shown(value: object, width: int = 120) -> str:
-    """Return the text of a value: one line of at most *width*, without memory addresses."""
-    if isinstance(value, BaseException):
-        return error_text(value, width)
-    if isinstance(value, datetime | UUID):
-        return str(value)
-    if isinstance(value, Operation):
-        return one_line(value.describe(), width)
-    if callable(value) and hasattr(value, "__qualname__"):
-        return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
-    return quoted(value, width)
-
-
-_WIDTH: Final = 60  # of a callable object's repr
-
-
-def name_of_function(function: Any) -> str:
-    """Return the name of a function, with its class; `lambda`; or the repr of a callable object."""
-    while isinstance(function, functools.partial):
-        function = function.func
-    name = getattr(function, "__qualname__", None)
-    if not isinstance(name, str):
-        return shown(function, _WIDTH)
-    return "lambda" if name.endswith("<lambda>") else name.rpartition("<locals>.")[2]
 
 
 class RemoteAddress(NamedTuple):

@@ -16,7 +16,8 @@ from effactor.actors._ref import ActorRef
 from effactor.coordination._queue import Queue
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_call
-from effactor.programs._operation import InternalOperation, shown
+from effactor.programs._names import shown
+from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Composite, Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
 from effactor.programs._sending import free_tell

@@ -17,7 +17,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_plain, check_type, count, number
 from effactor.programs._do import Do, program
-from effactor.programs._operation import name_of_function
+from effactor.programs._names import name_of_function
 from effactor.programs._program import Program, Pure
 from effactor.programs._structure import FunctionValue, a_function, slotted
 from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co

@@ -22,7 +22,7 @@ from returns.primitives.container import BaseContainer
 
 from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line, printable
-from effactor.programs._operation import shown
+from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
 from effactor.traces._record import made_by, seconds, sentence
 

@@ -9,7 +9,8 @@ from typing import Any, Final, Literal
 from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._operation import Operation, shown
+from effactor.programs._names import shown
+from effactor.programs._operation import Operation
 
 Kind = Literal[
     "begin",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from operator import itemgetter
 
-from effactor.programs._operation import name_of_function
+from effactor.programs._names import name_of_function
 
 
 def test_each_kind_of_callable_is_named() -> None:

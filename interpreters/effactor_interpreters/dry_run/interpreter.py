@@ -16,7 +16,7 @@ from effactor._arguments import count
 from effactor.errors import Deadlock, Livelock, MissingAnswer
 from effactor.programs._effects import Effect
 from effactor.programs._environment import in_rounds
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program
 from effactor.traces._record import Kind, TraceRecord, sentence

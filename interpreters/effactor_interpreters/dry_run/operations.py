@@ -27,7 +27,7 @@ from effactor.errors import (
     is_one_of,
 )
 from effactor.programs._effects import Effect, Perform
-from effactor.programs._operation import shown
+from effactor.programs._names import shown
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.programs._sending import (
     Become,

@@ -14,7 +14,7 @@ from effactor._arguments import check_choice, check_type, imported, number
 from effactor._quoting import quoted
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.programs._exits import Exit, Interrupted
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor_interpreters.durable.driver import LOG, Driver, Parts, Performer
 from effactor_interpreters.durable.journal import Journal, State
 from effactor_interpreters.durable.machine import Machine

@@ -27,7 +27,8 @@ from typing_extensions import override
 from effactor._arguments import check_type
 from effactor._quoting import class_of
 from effactor.programs._environment import Call, current_key
-from effactor.programs._operation import Operation, name_of, name_of_function
+from effactor.programs._names import name_of, name_of_function
+from effactor.programs._operation import Operation
 from effactor.programs._program import ExitOf, Lash, Named
 from effactor.programs._retries import Retry
 from effactor.programs._sending import Ask, AskEphemeral
@@ -188,7 +189,7 @@ class CarryingFiber(Fiber):
         inner = program.source if type(program) is ExitOf else program
         # These have a span of their own, and a handler's program has that of its message.
         if not isinstance(inner, Named | Operation) and not getattr(self.owner, "is_replying", 0):
-            self.frames = self.in_span(None, f"run {name_of(program)}")
+            self.frames: Frame = self.in_span(None, f"run {name_of(program)}")
         return super().start(program)
 
     @override

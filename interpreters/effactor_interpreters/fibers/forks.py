@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor.programs._parallel import Fiber as Handle
 from effactor.programs._parallel import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._resources import Finalize

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.errors import Timeout
 from effactor.programs._exits import Died, FailedWith
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor.programs._program import Pure
 from effactor.programs._retries import Deadline as DeadlineNode
 from effactor.programs._retries import TimedOut

@@ -35,7 +35,7 @@ from effactor._arguments import check_callable, check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import BadToken, Unencodable
 from effactor.programs._exits import Died
-from effactor.programs._operation import shown
+from effactor.programs._names import shown
 from effactor.programs._program import Block, Program
 from effactor.programs._structure import is_program
 from effactor.traces._trace import Trace

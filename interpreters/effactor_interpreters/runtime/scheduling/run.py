@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from typing_extensions import override
 
 from effactor.actors._ref import ActorRef, Unbound
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 
 if TYPE_CHECKING:
     import asyncio

@@ -22,7 +22,7 @@ from threading import get_ident
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor_interpreters.fibers.frames import BLOCK, branches_of
 from effactor_interpreters.fibers.signals import frames_of, is_machinery, is_users, line_of
 from effactor_interpreters.runtime.actors.cell import Cell

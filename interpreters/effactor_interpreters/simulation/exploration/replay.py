@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, overload
 
 from effactor._arguments import check_choice
 from effactor.errors import Livelock, NonDeterminism
-from effactor.programs._operation import shown
+from effactor.programs._names import shown
 from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.script import (
     NAMES,

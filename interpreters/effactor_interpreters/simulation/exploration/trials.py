@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._quoting import class_of, quoted, repr_fields
 from effactor.errors import Livelock, NonDeterminism
-from effactor.programs._operation import shown
+from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions

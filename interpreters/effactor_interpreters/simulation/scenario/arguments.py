@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
-from effactor.programs._operation import name_of
+from effactor.programs._names import name_of
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.token import SEED_BITS
 
