@@ -365,23 +365,17 @@ def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
     """Return an entry of `handle` that is a handler."""
     if _is_handling(entry):
         return entry
+    what = f"handle: entry {number}"
     if _is_unfinished(entry):
         name = entry.effect.__name__
-        msg = f"handle: entry {number}, for {name}, has no function: write on({name})(function)"
-    elif is_effect_class(entry):
-        name = entry.__name__
-        msg = (
-            f"handle: entry {number} is the class {name}: with several entries write "
-            f"handle(on({name})(function), ...)(program)"
-        )
-    elif structure.is_program(entry):
-        msg = (
-            f"handle: entry {number} is a program, but expected a handler: "
-            "write handle(on(Sql)(function), ...)(program)"
-        )
-    else:
-        msg = f"handle: entry {number} must be on(Effect)(function), got {quoted(entry)}"
-    raise TypeError(msg)
+        raise TypeError(f"{what}, for {name}, has no function: write on({name})(function)")
+    if is_effect_class(entry):
+        way = f"with several entries write handle(on({entry.__name__})(function), ...)(program)"
+        raise TypeError(f"{what} is the class {entry.__name__}: {way}")
+    if structure.is_program(entry):
+        way = "write handle(on(Sql)(function), ...)(program)"
+        raise TypeError(f"{what} is a program, but expected a handler: {way}")
+    raise TypeError(f"{what} must be on(Effect)(function), got {quoted(entry)}")
 
 
 def _function_beside(
