@@ -387,4 +387,7 @@ def new_reply(
         return reply
     if cell.system.current_cell() is not None:
         return for_handler(cell, message)
-    return cell.system.loop.create_future()
+    if cell.system.world.inline or type(message) is Phase:
+        return cell.system.loop.create_future()
+    # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
+    return cell.system.world.promise(cell)
