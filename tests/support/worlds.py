@@ -171,7 +171,7 @@ class Placed(Simulated):
         self.name = "simulated-placed"
 
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
-        from effactor_interpreters.hosts import copies
+        from effactor_interpreters.hosts import link
 
         async def placed(public: ActorSystem) -> A:
             system: Any = system_of(public)
@@ -190,10 +190,10 @@ class Placed(Simulated):
 
         def is_shared(value: object) -> bool:
             return isinstance(value, type | FunctionType | MethodType | partial) and not any(
-                value is own for own in (*vars(copies).values(), ActorRef)
+                value is own for own in (*vars(link).values(), ActorRef)
             )
 
-        with mock.patch.object(copies, "is_local_code", is_shared):
+        with mock.patch.object(link, "is_local_code", is_shared):
             return super().run(placed)
 
 
