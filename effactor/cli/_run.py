@@ -1,8 +1,21 @@
-"""`effactor run` and `effactor dry-run`: run a program, or show what it would do."""
+"""`effactor run` and `effactor dry-run`: run a program, or show what it would do.
+
+What `effactor run` takes:
+
+* A program: it is run.
+* A function that makes one. Its parameters say what it wants, by name: `system`, the
+  `ActorSystem`; `lines`, the lines of the input. Others need defaults.
+* The function may be `async def`, and do all itself; what it returns is the result.
+* It may be a generator, async or not: then each thing it yields is an outcome, which
+  is counted. An outcome is a label, such as "sold", or a pair of a label and a note,
+  such as ("malformed", 'line 212: "quantity" missing').
+"""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import inspect
 import itertools
 import json
 import sys
@@ -19,14 +32,17 @@ from rich.text import Text
 import effactor.cli._console as console
 from effactor._quoting import printable
 from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, json_option, level_option
-from effactor.cli._targets import Target, check_runnable, load, nearest, perform, program_of, useful
+from effactor.cli._targets import Target, kind_of, load, nearest, useful
 from effactor.errors import Livelock, MissingAnswer
 from effactor.programs._exits import Died
+from effactor.programs._structure import is_program
 from effactor.traces._formats import jsonable
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
+    from effactor.programs._program import Program
     from effactor.traces._trace import Trace
 
 
@@ -81,6 +97,90 @@ def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
         yield text.removesuffix("\n").removesuffix("\r")
 
 
+_VARIADIC: Final = frozenset({inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD})
+
+
+def _check_runnable(target: Target, lines: Lines | None) -> None:
+    """Refuse what cannot be run, before anything is started.
+
+    Args:
+        lines: The input, or None.
+
+    Raises:
+        WrongInput: If it is neither program nor function, needs what a run does not
+            have, or does not read the input that it is given.
+    """
+    wanted = _wanted(target)
+    if lines is None and wanted.get("lines"):
+        raise WrongInput(f"{target.text} needs input lines; add --input FILE")
+    if lines is not None and "lines" not in wanted:
+        raise WrongInput(
+            f"{target.text} has no parameter 'lines' for the input; add the parameter, or leave "
+            "out --input"
+        )
+
+
+def _program_of(target: Target) -> Program[Any, Any, Any]:
+    """Return the program that a target is, or makes without arguments."""
+    advice = "name a program, or a function without arguments that returns a program"
+    if any(_wanted(target).values()):
+        raise WrongInput(f"{target.text} needs an actor system, and a dry run has none; {advice}")
+    made: Any = target.value if is_program(target.value) else target.value()
+    if not is_program(made):
+        if inspect.iscoroutine(made):
+            made.close()
+        raise WrongInput(f"{target.text} must return a program, got {kind_of(made)}; {advice}")
+    return made
+
+
+def _wanted(target: Target) -> dict[str, bool]:
+    """Say which of `system` and `lines` a function has, and whether each is required."""
+    function = target.value
+    if is_program(function):
+        return {}
+    if isinstance(function, type) or not callable(function):
+        raise WrongInput(
+            f"{target.text} must be a program or a function that returns a program, got "
+            f"{kind_of(function)}"
+        )
+    wanted: dict[str, bool] = {}
+    foreign: list[str] = []
+    for name, parameter in inspect.signature(function).parameters.items():
+        required = parameter.default is parameter.empty and parameter.kind not in _VARIADIC
+        if name in {"system", "lines"} and parameter.kind is not parameter.POSITIONAL_ONLY:
+            wanted[name] = required
+        elif required:
+            foreign.append(repr(name))
+    if foreign:
+        raise WrongInput(
+            f"{target.text} has the unknown parameters {', '.join(foreign)}; a function can have "
+            "only 'system' and 'lines'"
+        )
+    return wanted
+
+
+async def _perform(target: Target, lines: Lines | None, count: Callable[[Any], None]) -> Any:
+    """Run a target that `_check_runnable` has passed, and count its outcomes if it yields any."""
+    made: Any = target.value
+    async with ActorSystem(target.module.rpartition(".")[2]) as system:
+        if not is_program(made):
+            available = {"system": system, "lines": lines}
+            made = made(**{n: available[n] for n in _wanted(target) if available[n] is not None})
+        if inspect.iscoroutine(made):
+            made = await made
+        if inspect.isasyncgen(made):
+            async with contextlib.aclosing(made):
+                async for outcome in made:
+                    count(outcome)
+        elif inspect.isgenerator(made):
+            with contextlib.closing(made):
+                for outcome in made:
+                    count(outcome)
+        else:
+            return await system.run_free(made) if is_program(made) else made
+    return None
+
+
 _NOTES: Final = 8  # of one label, in the table
 
 
@@ -122,7 +222,7 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     console.show_log(level)
     found = load(target)
     lines = None if path is None else Lines(path)
-    check_runnable(found, lines)
+    _check_runnable(found, lines)
     outcomes, notes, total = Counter[str](), dict[str, list[str]](), itertools.count(1)
 
     def count(outcome: Any) -> None:
@@ -136,7 +236,7 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     began = time.perf_counter()
     try:
         with console.progress(target, None if lines is None else len(lines)) as show:
-            answer = asyncio.run(perform(found, lines, count))
+            answer = asyncio.run(_perform(found, lines, count))
     except KeyboardInterrupt:
         _say_how_far(outcomes, lines, "interrupted")
         return INTERRUPTED
@@ -216,7 +316,7 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
 def _drawn(target: Target, stubs: Any) -> Trace:
     from effactor_interpreters.dry_run.interpreter import dry_run as draw  # `run` needs none of it
 
-    program = program_of(target)
+    program = _program_of(target)
     try:
         return draw(program, answers=stubs)
     except MissingAnswer as error:

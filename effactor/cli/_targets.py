@@ -1,15 +1,4 @@
-"""The user's code: import, check and run what MODULE:NAME names, and say where it raised.
-
-What `effactor run` takes:
-
-* A program: it is run.
-* A function that makes one. Its parameters say what it wants, by name: `system`, the
-  `ActorSystem`; `lines`, the lines of the input. Others need defaults.
-* The function may be `async def`, and do all itself; what it returns is the result.
-* It may be a generator, async or not: then each thing it yields is an outcome, which
-  is counted. An outcome is a label, such as "sold", or a pair of a label and a note,
-  such as ("malformed", 'line 212: "quantity" missing').
-"""
+"""The user's code: import what MODULE:NAME names, and say where it raised."""
 
 from __future__ import annotations
 
@@ -35,14 +24,10 @@ from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Iterable, Iterator
     from types import ModuleType
-
-    from effactor.cli._run import Lines
-    from effactor.programs._program import Program
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,52 +128,13 @@ def _import_failed(name: str, error: BaseException) -> WrongInput:
     return WrongInput(what + _place(error))
 
 
-_KNOWN: Final = frozenset({"system", "lines"})
-_VARIADIC: Final = frozenset({inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD})
-
-
-def check_runnable(target: Target, lines: Lines | None) -> None:
-    """Refuse what cannot be run, before anything is started.
-
-    Args:
-        lines: The input, or None.
-
-    Raises:
-        WrongInput: If it is neither program nor function, needs what a run does not
-            have, or does not read the input that it is given.
-    """
-    wanted = _wanted(target)
-    if lines is None and wanted.get("lines"):
-        raise WrongInput(f"{target.text} needs input lines; add --input FILE")
-    if lines is not None and "lines" not in wanted:
-        raise WrongInput(
-            f"{target.text} has no parameter 'lines' for the input; add the parameter, or leave "
-            "out --input"
-        )
-
-
-def program_of(target: Target) -> Program[Any, Any, Any]:
-    """Return the program that a target is, or makes without arguments."""
-    advice = "name a program, or a function without arguments that returns a program"
-    if any(_wanted(target).values()):
-        raise WrongInput(f"{target.text} needs an actor system, and a dry run has none; {advice}")
-    made: Any = target.value
-    if not is_program(made):
-        made = made()
-    if not is_program(made):
-        if inspect.iscoroutine(made):
-            made.close()
-        raise WrongInput(f"{target.text} must return a program, got {_kind(made)}; {advice}")
-    return made
-
-
 def load_scenario(text: str) -> Any:
     """Import a scenario or a program; refuse what cannot be simulated."""
     advice = "name a program, or a function such as def scenario(sim)"
     if is_program(function := load(text).value):
         return function
     if not inspect.isroutine(function):
-        raise WrongInput(f"{text} must be a scenario, got {_kind(function)}; {advice}")
+        raise WrongInput(f"{text} must be a scenario, got {kind_of(function)}; {advice}")
     from effactor_interpreters.simulation.scenario.arguments import as_scenario
 
     try:
@@ -198,61 +144,13 @@ def load_scenario(text: str) -> Any:
     return function
 
 
-def _wanted(target: Target) -> dict[str, bool]:
-    """Say which of `system` and `lines` a function has, and whether each is required."""
-    function = target.value
-    if is_program(function):
-        return {}
-    if isinstance(function, type) or not callable(function):
-        raise WrongInput(
-            f"{target.text} must be a program or a function that returns a program, got "
-            f"{_kind(function)}"
-        )
-    wanted: dict[str, bool] = {}
-    foreign: list[str] = []
-    for name, parameter in inspect.signature(function).parameters.items():
-        required = parameter.default is parameter.empty and parameter.kind not in _VARIADIC
-        if name in _KNOWN and parameter.kind is not parameter.POSITIONAL_ONLY:
-            wanted[name] = required
-        elif required:
-            foreign.append(repr(name))
-    if foreign:
-        raise WrongInput(
-            f"{target.text} has the unknown parameters {', '.join(foreign)}; a function can have "
-            "only 'system' and 'lines'"
-        )
-    return wanted
-
-
-def _kind(value: object) -> str:
+def kind_of(value: object) -> str:
     if value is None:
         return "None"
     if isinstance(value, type):
         return f"the class {value.__qualname__}"
     name = type(value).__qualname__
     return f"{'an' if name[0] in 'aeiouAEIOU' else 'a'} {name}"
-
-
-async def perform(target: Target, lines: Lines | None, count: Callable[[Any], None]) -> Any:
-    """Run a target that `check_runnable` has passed, and count its outcomes if it yields any."""
-    made: Any = target.value
-    async with ActorSystem(target.module.rpartition(".")[2]) as system:
-        if not is_program(made):
-            available = {"system": system, "lines": lines}
-            made = made(**{n: available[n] for n in _wanted(target) if available[n] is not None})
-        if inspect.iscoroutine(made):
-            made = await made
-        if inspect.isasyncgen(made):
-            async with contextlib.aclosing(made):
-                async for outcome in made:
-                    count(outcome)
-        elif inspect.isgenerator(made):
-            with contextlib.closing(made):
-                for outcome in made:
-                    count(outcome)
-        else:
-            return await system.run_free(made) if is_program(made) else made
-    return None
 
 
 _MACHINERY: Final = (

@@ -76,7 +76,11 @@ class StreamAgent(Generic[V, R]):
         rules: dict[str, Any],
     ) -> None:
         """Define the agent."""
-        check_parameter(f"agent {name}", function)
+        try:
+            inspect.signature(function).bind(None)
+        except TypeError as error:
+            what = "the function must have one parameter, the stream"
+            raise TypeError(f"agent {name}: {what} ({error})") from None
         self.function: Final = function
         self.name: Final = name
         self.group: Final = f"{topic.app.id}-{name}"
@@ -282,29 +286,16 @@ class StreamAgent(Generic[V, R]):
 
 def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
     """Return the name of the topic that replies go to; "" for None."""
-    if target is None:
-        return ""
-    if isinstance(target, StreamAgent):
-        return target.topic.name
-    if isinstance(target, AppTopic | Topic):
-        return target.name
-    if isinstance(target, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+    kinds = StreamAgent | AppTopic | Topic | str | None
+    check_type("ask", "reply_to", target, kinds, "an agent, a topic or its name")
+    if isinstance(target, str):
         return named_topic(target, object).name  # which refuses what no broker can keep
-    raise TypeError(f"reply_to must be an agent, a topic or its name, got {quoted(target)}")
+    return "" if target is None else getattr(target, "topic", target).name
 
 
 _STREAMS: Final[dict[str, Any]] = {
     each.__name__: each for each in (AsyncIterable, AsyncIterator, AsyncGenerator, StreamT)
 }
-
-
-def check_parameter(where: str, function: Any) -> None:
-    """Refuse a function that cannot be called with a stream."""
-    try:
-        inspect.signature(function).bind(None)
-    except TypeError as error:
-        what = "the function must have one parameter, the stream"
-        raise TypeError(f"{where}: {what} ({error})") from None
 
 
 def yields(where: str, function: Any) -> bool:
@@ -372,11 +363,6 @@ class Instance:
         self._first = Intake(
             agent.topic, agent.group, agent.concurrency, kept=True, rules=agent.rules
         )
-
-    @property
-    def handled(self) -> int:
-        """How many events it has handled."""
-        return self.read().handled
 
     async def run(self) -> None:
         """Call the function until it returns, and after each failure again."""

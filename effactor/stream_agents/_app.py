@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import operator
 import os
 import re
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, tzinfo
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self, final, overload
+from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
 
 from typing_extensions import TypeVar, override
 
@@ -43,6 +44,16 @@ if TYPE_CHECKING:
 C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
 
 _ID: Final = re.compile(r"[A-Za-z0-9._:=-]{1,100}")
+
+
+class AgentOptions(TypedDict, total=False):
+    """Keywords of `App.agent`, for its overloads."""
+
+    name: str | None
+    concurrency: int
+    sink: Iterable[Any]
+    tries: int
+    pause: Schedule[Any]
 
 
 @final
@@ -137,26 +148,9 @@ class App:
         return AppTopic(self, names, value_type or self._value_type, partitions, key_type)
 
     @overload
-    def agent(
-        self,
-        topic: AppTopic[V],
-        *,
-        name: str | None = None,
-        concurrency: int = 1,
-        sink: Iterable[Any] = (),
-        tries: int = TRIES,
-        pause: Schedule[Any] = PAUSE,
-    ) -> Definition[V]: ...
+    def agent(self, topic: AppTopic[V], **options: Unpack[AgentOptions]) -> Definition[V]: ...
     @overload
-    def agent(
-        self,
-        *,
-        name: str | None = None,
-        concurrency: int = 1,
-        sink: Iterable[Any] = (),
-        tries: int = TRIES,
-        pause: Schedule[Any] = PAUSE,
-    ) -> OwnDefinition: ...
+    def agent(self, **options: Unpack[AgentOptions]) -> OwnDefinition: ...
     def agent(
         self,
         topic: AppTopic[Any] | None = None,
@@ -208,10 +202,8 @@ class App:
             kind = types_of(function).get("events") if self._value_type == "json" else None
             is_model = isinstance(kind, type) and kind.__module__ not in {"builtins", "typing"}
             read = topic or self.topic(own, value_type=kind if is_model else None)
-            agent = self.agents[own] = StreamAgent(
-                function, own, read, concurrency, tuple(sink), rules
-            )
-            return agent
+            self.agents[own] = StreamAgent(function, own, read, concurrency, tuple(sink), rules)
+            return self.agents[own]
 
         return define
 
@@ -224,9 +216,7 @@ class App:
 
         With *on_leader*, a worker calls it only if it is the leader when it starts. See `timer`.
         """
-        define: Callable[[Any], Any] = self._calling(
-            "app.task", lambda call: call(), on_leader=on_leader
-        )
+        define: Any = self._calling("app.task", operator.call, on_leader=on_leader)
         return define if function is None else define(function)
 
     def timer(self, interval: float, *, on_leader: bool = False) -> Callable[[C], C]:
@@ -368,7 +358,7 @@ class App:
         with here.system.world.signals(here.system, signalled):
             here.system.log.info("%r runs %s", self, ", ".join(self.agents) or "no agents")
             while not (stops.is_set() or here.ended):
-                show(sum(instance.handled for instance in here.instances))
+                show(sum(instance.read().handled for instance in here.instances))
                 with suppress(TimeoutError):
                     await asyncio.wait_for(stops.wait(), 0.2)
         await self.stop()

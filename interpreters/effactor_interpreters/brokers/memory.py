@@ -465,7 +465,6 @@ class GroupMember:
 
     def count_try(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message."""
-        del number
         return Output(partial(self._group.rules.count_try, batch.partition))
 
     def leave(self, *, is_tried: bool = True) -> None:

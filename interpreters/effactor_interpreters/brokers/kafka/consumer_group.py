@@ -424,7 +424,6 @@ class KafkaMember:
 
     def count_try(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message, in this process."""
-        del number
         return Output(partial(self._group.rules.count_try, cast("_Messages", batch.messages).place))
 
     def leave(self, *, is_tried: bool = True) -> None:

@@ -326,9 +326,8 @@ class _Keys:
             return None
         self.do_del(key)
         self._values[key] = value
-        for name, unit in ((b"EX", 1), (b"PX", 1000)):
-            if name in options:
-                self._ends[key] = self.now + int(options[options.index(name) + 1]) / unit
+        if b"EX" in options:
+            self._ends[key] = self.now + int(options[options.index(b"EX") + 1])
         return before if b"GET" in options else b"OK"
 
     # ------------------------------------------------------------ hashes and sets
