@@ -157,14 +157,6 @@ def error(lines: str) -> None:
 
 
 json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
-level_option: Final = click.option(
-    "-l",
-    "--log",
-    "level",
-    type=click.Choice(["debug", "info", "warning", "error"]),
-    default="warning",
-    help="Lowest level of log messages to print to stderr.",
-)
 
 
 class _Printable(logging.Formatter):
@@ -175,11 +167,21 @@ class _Printable(logging.Formatter):
         return printable(super().format(record))
 
 
-def show_log(level: str) -> None:
-    """Show log messages of a level, and those above."""
+def _show_log(_context: click.Context, _option: click.Parameter, level: str) -> None:
     log = logging.StreamHandler()
     log.setFormatter(_Printable("%(levelname)s %(name)s: %(message)s"))
     logging.basicConfig(level=level.upper(), handlers=[log])
+
+
+level_option: Final = click.option(
+    "-l",
+    "--log",
+    type=click.Choice(["debug", "info", "warning", "error"]),
+    default="warning",
+    callback=_show_log,
+    expose_value=False,
+    help="Lowest level of log messages to print to stderr.",
+)
 
 
 @contextmanager
@@ -191,12 +193,6 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
     """
     from rich import progress as bars
     from rich.console import Console
-    from rich.text import Text
-
-    class Speed(bars.ProgressColumn):
-        @override
-        def render(self, task: bars.Task) -> Text:
-            return Text("" if task.speed is None else f"{task.speed:,.0f}/s", style="cyan")
 
     console = Console(stderr=True)
     bar = bars.Progress(
@@ -204,7 +200,7 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
         bars.TextColumn("{task.description}", markup=False),
         bars.BarColumn(),
         bars.MofNCompleteColumn(),
-        Speed(),
+        bars.TaskProgressColumn(show_speed=True),  # the speed, if there is no total
         bars.TimeElapsedColumn(),
         console=console,
         disable=not console.is_terminal,

@@ -30,9 +30,9 @@ from rich.table import Table
 from rich.text import Text
 
 import effactor.cli._console as console
-from effactor._quoting import printable
+from effactor._quoting import printable, quoted
 from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, json_option, level_option
-from effactor.cli._targets import Target, kind_of, load, nearest, useful
+from effactor.cli._targets import load, nearest, useful
 from effactor.errors import Livelock, MissingAnswer
 from effactor.programs._exits import Died
 from effactor.programs._structure import is_program
@@ -100,7 +100,7 @@ def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
 _VARIADIC: Final = frozenset({inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD})
 
 
-def _check_runnable(target: Target, lines: Lines | None) -> None:
+def _check_runnable(target: str, made: Any, lines: Lines | None) -> None:
     """Refuse what cannot be run, before anything is started.
 
     Args:
@@ -110,38 +110,37 @@ def _check_runnable(target: Target, lines: Lines | None) -> None:
         WrongInput: If it is neither program nor function, needs what a run does not
             have, or does not read the input that it is given.
     """
-    wanted = _wanted(target)
+    wanted = _wanted(target, made)
     if lines is None and wanted.get("lines"):
-        raise WrongInput(f"{target.text} needs input lines; add --input FILE")
+        raise WrongInput(f"{target} needs input lines; add --input FILE")
     if lines is not None and "lines" not in wanted:
         raise WrongInput(
-            f"{target.text} has no parameter 'lines' for the input; add the parameter, or leave "
+            f"{target} has no parameter 'lines' for the input; add the parameter, or leave "
             "out --input"
         )
 
 
-def _program_of(target: Target) -> Program[Any, Any, Any]:
+def _program_of(target: str, made: Any) -> Program[Any, Any, Any]:
     """Return the program that a target is, or makes without arguments."""
     advice = "name a program, or a function without arguments that returns a program"
-    if any(_wanted(target).values()):
-        raise WrongInput(f"{target.text} needs an actor system, and a dry run has none; {advice}")
-    made: Any = target.value if is_program(target.value) else target.value()
+    if any(_wanted(target, made).values()):
+        raise WrongInput(f"{target} needs an actor system, and a dry run has none; {advice}")
+    made = made if is_program(made) else made()
     if not is_program(made):
         if inspect.iscoroutine(made):
             made.close()
-        raise WrongInput(f"{target.text} must return a program, got {kind_of(made)}; {advice}")
+        raise WrongInput(f"{target} must return a program, got {quoted(made)}; {advice}")
     return made
 
 
-def _wanted(target: Target) -> dict[str, bool]:
+def _wanted(target: str, function: Any) -> dict[str, bool]:
     """Say which of `system` and `lines` a function has, and whether each is required."""
-    function = target.value
     if is_program(function):
         return {}
     if isinstance(function, type) or not callable(function):
         raise WrongInput(
-            f"{target.text} must be a program or a function that returns a program, got "
-            f"{kind_of(function)}"
+            f"{target} must be a program or a function that returns a program, got "
+            f"{quoted(function)}"
         )
     wanted: dict[str, bool] = {}
     foreign: list[str] = []
@@ -153,19 +152,20 @@ def _wanted(target: Target) -> dict[str, bool]:
             foreign.append(repr(name))
     if foreign:
         raise WrongInput(
-            f"{target.text} has the unknown parameters {', '.join(foreign)}; a function can have "
+            f"{target} has the unknown parameters {', '.join(foreign)}; a function can have "
             "only 'system' and 'lines'"
         )
     return wanted
 
 
-async def _perform(target: Target, lines: Lines | None, count: Callable[[Any], None]) -> Any:
+async def _perform(
+    target: str, made: Any, lines: Lines | None, count: Callable[[Any], None]
+) -> Any:
     """Run a target that `_check_runnable` has passed, and count its outcomes if it yields any."""
-    made: Any = target.value
-    async with ActorSystem(target.module.rpartition(".")[2]) as system:
+    async with ActorSystem(target.partition(":")[0].rpartition(".")[2]) as system:
         if not is_program(made):
-            available = {"system": system, "lines": lines}
-            made = made(**{n: available[n] for n in _wanted(target) if available[n] is not None})
+            given, wanted = {"system": system, "lines": lines}, _wanted(target, made)
+            made = made(**{name: given[name] for name in wanted if given[name] is not None})
         if inspect.iscoroutine(made):
             made = await made
         if inspect.isasyncgen(made):
@@ -205,7 +205,7 @@ def _table(counts: Counter[str], notes: dict[str, list[str]], seconds: float) ->
 )
 @json_option
 @level_option
-def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
+def run(target: str, path: str | None, *, as_json: bool) -> int:
     """Run a program on asyncio, in a new actor system.
 
     NAME is a program, a function that returns a program, or an async function. The function can
@@ -219,10 +219,9 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
 
     Exit status 1 means that an exception was raised.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    console.show_log(level)
     found = load(target)
     lines = None if path is None else Lines(path)
-    _check_runnable(found, lines)
+    _check_runnable(target, found, lines)
     outcomes, notes, total = Counter[str](), dict[str, list[str]](), itertools.count(1)
 
     def count(outcome: Any) -> None:
@@ -236,7 +235,7 @@ def run(target: str, path: str | None, level: str, *, as_json: bool) -> int:
     began = time.perf_counter()
     try:
         with console.progress(target, None if lines is None else len(lines)) as show:
-            answer = asyncio.run(_perform(found, lines, count))
+            answer = asyncio.run(_perform(target, found, lines, count))
     except KeyboardInterrupt:
         _say_how_far(outcomes, lines, "interrupted")
         return INTERRUPTED
@@ -296,12 +295,10 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
 
     Exit status 1 means that the program raised an exception or did not end.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    found = load(target)
-    stubs = None
-    if answers is not None:
-        stubs = load(answers if ":" in answers else f"{found.module}:{answers}").value
+    found, module = load(target), target.partition(":")[0]
+    stubs = None if answers is None else load(answers if ":" in answers else f"{module}:{answers}")
     try:
-        trace = _drawn(found, stubs)
+        trace = _drawn(_program_of(target, found), stubs)
     except (Livelock, SystemExit) as error:
         console.error(useful(error))
         return FOUND
@@ -313,10 +310,9 @@ def dry_run(target: str, form: str, answers: str | None) -> int:
     return FINE
 
 
-def _drawn(target: Target, stubs: Any) -> Trace:
+def _drawn(program: Program[Any, Any, Any], stubs: Any) -> Trace:
     from effactor_interpreters.dry_run.interpreter import dry_run as draw  # `run` needs none of it
 
-    program = _program_of(target)
     try:
         return draw(program, answers=stubs)
     except MissingAnswer as error:

@@ -177,7 +177,7 @@ def check(file: Path, code: tuple[str, ...], *, as_json: bool, **tables: str | N
     Exit status 1 means that a run would be stuck.
     """  # noqa: D301 - \b is click's mark for lines to keep
     programs = [each for target in code for each in _programs(target)]
-    options = {name: load(target).value for name, target in tables.items() if target}
+    options = {name: load(target) for name, target in tables.items() if target}
     stuck = _using(file, Durable.check, programs, **options)
     data = [{"id": run, "reason": error.reason} for run, error in stuck.items()]
     _print(data, *map(str, stuck.values() or ["no run would be stuck"]), as_json=as_json)
@@ -186,7 +186,7 @@ def check(file: Path, code: tuple[str, ...], *, as_json: bool, **tables: str | N
 
 def _programs(target: str) -> Any:
     if ":" in target:
-        return found if type(found := load(target).value) in {list, tuple, set} else [found]
+        return found if type(found := load(target)) in {list, tuple, set} else [found]
     # Not hasattr: mocks and proxies have every attribute.
     return [it for it in vars(load_module(target)).values() if "__effactor_program__" in dir(it)]
 

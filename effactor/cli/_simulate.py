@@ -79,7 +79,7 @@ def simulate(target: str, html: Path | None, *, as_json: bool, **options: Any) -
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep
     scenario, faults, redact = load_scenario(target), options.pop("faults"), options.pop("redact")
-    options["faults"], schedules = faults and load(faults).value, options["schedules"]
+    options["faults"], schedules = faults and load(faults), options["schedules"]
     if html is not None and not html.parent.is_dir():
         raise WrongInput(f"--html: there is no folder {str(html.parent)!r}")
     try:

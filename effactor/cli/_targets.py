@@ -10,7 +10,6 @@ import os
 import pkgutil
 import sys
 import traceback
-from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -19,6 +18,7 @@ import click
 
 import effactor.cli._console as console
 from effactor._arguments import did_you_mean
+from effactor._quoting import quoted
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
@@ -30,22 +30,7 @@ if TYPE_CHECKING:
     from types import ModuleType
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
-    """Something that the user named.
-
-    Attributes:
-        text: The name as given, such as `shop:checkout`.
-        module: The module's part of it.
-        value: What has this name.
-    """
-
-    text: str
-    module: str
-    value: Any
-
-
-def load(text: str) -> Target:
+def load(text: str) -> Any:
     """Import what has a name, also from the current folder."""
     module_name, _, name = text.partition(":")
     if not module_name or not name:
@@ -67,7 +52,7 @@ def load(text: str) -> Target:
             f"{text} is a flow, which needs an input; name a program, such as "
             f"{name}.to_program(input), or a function that returns a program"
         )
-    return Target(text, module_name, value)
+    return value
 
 
 def load_module(name: str) -> ModuleType:
@@ -131,10 +116,10 @@ def _import_failed(name: str, error: BaseException) -> WrongInput:
 def load_scenario(text: str) -> Any:
     """Import a scenario or a program; refuse what cannot be simulated."""
     advice = "name a program, or a function such as def scenario(sim)"
-    if is_program(function := load(text).value):
+    if is_program(function := load(text)):
         return function
     if not inspect.isroutine(function):
-        raise WrongInput(f"{text} must be a scenario, got {kind_of(function)}; {advice}")
+        raise WrongInput(f"{text} must be a scenario, got {quoted(function)}; {advice}")
     from effactor_interpreters.simulation.scenario.arguments import as_scenario
 
     try:
@@ -142,15 +127,6 @@ def load_scenario(text: str) -> Any:
     except TypeError as error:
         raise WrongInput(str(error)) from None
     return function
-
-
-def kind_of(value: object) -> str:
-    if value is None:
-        return "None"
-    if isinstance(value, type):
-        return f"the class {value.__qualname__}"
-    name = type(value).__qualname__
-    return f"{'an' if name[0] in 'aeiouAEIOU' else 'a'} {name}"
 
 
 _MACHINERY: Final = (

@@ -11,7 +11,7 @@ import click
 
 import effactor.cli._console as console
 from effactor._quoting import one_line
-from effactor.cli._console import FINE, WrongInput, document, level_option, progress, show_log
+from effactor.cli._console import FINE, WrongInput, document, level_option, progress
 from effactor.cli._targets import load, load_module
 from effactor.stream_agents._app import App
 
@@ -172,7 +172,7 @@ def _show(topic: str | None, numbers: tuple[str, ...], rows: list[Any]) -> None:
 @click.command
 @click.argument("target", metavar="MODULE[:APP]")
 @level_option
-def worker(target: str, level: str) -> int:
+def worker(target: str) -> int:
     """Run the agents, tasks and timers of an app.
 
     APP is the name of an App in the module. It can be left out if the module has only one App.
@@ -183,7 +183,6 @@ def worker(target: str, level: str) -> int:
     Ctrl-C or SIGTERM starts a graceful shutdown: the agents finish their current events. A second
     signal stops the worker at once. If an agent ends for good, the worker stops with status 1.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    show_log(level)
     app = _app_of(target)
     try:
         with progress(f"{app.id}: events", None) as show:
@@ -197,7 +196,7 @@ def worker(target: str, level: str) -> int:
 def _app_of(target: str) -> App:
     """Return the app that the user named, or the only one of a module."""
     if ":" in target:
-        found = [load(target).value]
+        found = [load(target)]
     else:
         found = [each for each in vars(load_module(target)).values() if isinstance(each, App)]
     if len(found) != 1 or not isinstance(found[0], App):

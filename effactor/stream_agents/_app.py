@@ -19,7 +19,7 @@ from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._agents import StreamAgent, types_of, yields
-from effactor.stream_agents._keys import check_key_type
+from effactor.stream_agents._stores import check_key_type
 from effactor.stream_agents._system import AppSystem, Call, cron, every
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic

@@ -21,8 +21,7 @@ from effactor._quoting import quoted
 from effactor._type_hints import unaliased
 from effactor.programs._structure import a_function
 from effactor.stream_agents._handling import Changes, current
-from effactor.stream_agents._keys import check_key_type
-from effactor.stream_agents._stores import NONE, Entry, Store, can_change
+from effactor.stream_agents._stores import NONE, Entry, Store, can_change, check_key_type
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
 from effactor.streams._event_time import LONGEST, Windows
 from effactor.topics._topic import Key, topic

@@ -12,8 +12,8 @@ from effactor._arguments import count as whole_number
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.stream_agents._handling import send
-from effactor.stream_agents._keys import key_from, key_text
 from effactor.stream_agents._replies import enveloping
+from effactor.stream_agents._stores import key_from, key_text
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._codecs import Codec, Envelope
 from effactor.topics._topic import Key, Topic, topic

@@ -148,7 +148,7 @@ def test_a_program_that_ends_the_process_is_told(shell: Shell, name: str) -> Non
         (("plan:asks_anything",), "effactor: no answer for ask /inventory 'hello'"),
         (("plan:plan", "--answers", "fife"), "effactor: plan has no 'fife'; did you mean 'five'?"),
         (("plan:plan", "--answers", "plan"), "effactor: dry_run: answers must be a mapping"),
-        (("plan:no_program",), "effactor: plan:no_program must return a program, got an int"),
+        (("plan:no_program",), "effactor: plan:no_program must return a program, got 3"),
     ],
 )
 def test_wrong_input(shell: Shell, arguments: tuple[str, ...], line: str) -> None:

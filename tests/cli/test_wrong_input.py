@@ -105,8 +105,8 @@ def files(shell: Shell) -> None:
         ("run stall:per_line --input latin.txt", "effactor: latin.txt, line 2: not UTF-8 (byte 4)"),
         ("run stall:nap --input orders.jsonl", "effactor: stall:nap has no parameter 'lines' for "),
         # scenarios
-        ("simulate stall:STOCK", "effactor: stall:STOCK must be a scenario, got a dict; name "),
-        ("simulate stall:Inventory", "effactor: stall:Inventory must be a scenario, got the c"),
+        ("simulate stall:STOCK", "effactor: stall:STOCK must be a scenario, got {'tea': 1}; "),
+        ("simulate stall:Inventory", "effactor: stall:Inventory must be a scenario, got <class "),
         ("simulate stall:trimmed", "effactor: stall:trimmed is a flow, which needs an input; "),
         ("simulate stall:two", "effactor: stall:two: two must have no arguments besides `s"),
         ("simulate stall:nap", "effactor: stall:nap: nap is a function that returns a progr"),

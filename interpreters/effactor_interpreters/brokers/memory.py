@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from itertools import islice
@@ -183,7 +184,9 @@ class MemoryBroker(Broker):
         log.check(topic)
         if (name := str(subscription.group)) not in log.groups:
             log.groups[name] = _Group(log, topic, temporary=temporary)
-        return GroupMember(self, topic.name, log.groups[name], subscription, wake)
+        member = GroupMember(self, topic.name, log.groups[name], name, wake)
+        log.groups[name].rules.join(member, subscription.lease)
+        return member
 
     def _keeper(self, topic: Topic[Any]) -> _Log | None:
         """Return the log that has to keep a new message of a topic."""
@@ -403,23 +406,15 @@ class _Group:
 
 
 @final
+@dataclass(eq=False, repr=False)
 class GroupMember:
     """A member of a consumer group in memory."""
 
-    def __init__(
-        self,
-        broker: MemoryBroker,
-        topic: str,
-        group: _Group,
-        subscription: Subscription[Any],
-        wake: Callable[[], None],
-    ) -> None:
-        self.wake: Final = wake
-        self._broker = broker
-        self._topic = topic
-        self._group = group
-        self._name = str(subscription.group)
-        group.rules.join(self, subscription.lease)
+    _broker: MemoryBroker
+    _topic: str
+    _group: _Group
+    _name: str  # of the group
+    wake: Callable[[], None]
 
     def take(self, *, ahead: bool = False) -> Batch | None:
         """Return the next messages that this member is to handle, or None."""

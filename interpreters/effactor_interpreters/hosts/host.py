@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from functools import cached_property
 from itertools import count
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, final
 from weakref import WeakKeyDictionary
 
@@ -90,7 +91,12 @@ class HostSystem(System):
     @cached_property
     @override
     def activations(self) -> Any:
-        return _HomeActivations(self)
+        return SimpleNamespace(at=self._virtual)
+
+    def _virtual(self, path: str, bound: Any) -> Cell:
+        """Find a virtual actor, which is activated at home."""
+        bound = bound if isinstance(bound, Unbound) else Unbound(path)
+        return self.find(ActorRef(path, None, bound))
 
     @cached_property
     @override
@@ -193,18 +199,6 @@ class _PlacedContext(CellContext):
     def parent(self) -> ActorRef[Any] | None:
         system: Any = self._cell.system
         return system.parents.get(self._cell)  # type: ignore[no-any-return]
-
-
-class _HomeActivations:
-    """Finds virtual actors, which are activated at home."""
-
-    def __init__(self, system: HostSystem) -> None:
-        self._system = system
-
-    def at(self, path: str, bound: Any) -> Cell:
-        return self._system.find(
-            ActorRef(path, None, bound if isinstance(bound, Unbound) else Unbound(path))
-        )
 
 
 class _HomeTopics(Subscriptions):

@@ -123,10 +123,8 @@ class MailLink(Link):
 
     def _sender(self, about: dict[str, Any]) -> Cell | None:
         """Find the sender: the very handler that waits for the other end, if there is one."""
-        bound, cause = (
-            about["sender"] and binding_of(about["sender"]),
-            self.calls.get(about["cause"]),
-        )
+        bound = about["sender"] and binding_of(about["sender"])
+        cause = self.calls.get(about["cause"])
         if cause is not None and cause.envelope.handled_by.front is bound:
             bound = cause.envelope.handled_by
         return bound if isinstance(bound, Cell) else None
@@ -180,9 +178,8 @@ class MailLink(Link):
 
         if number not in self.calls:
             return 1
-        return follow(
-            answer, self.system.loop.create_task(credits_of(self.calls[number].outlets[index]))
-        )
+        outlet = self.calls[number].outlets[index]
+        return follow(answer, self.system.loop.create_task(credits_of(outlet)))
 
     def do_tick(self, answer: Answer, ref: ActorRef[Any], message: Any) -> Any:
         """Deliver the message of a recurring timer; the call ends when its handler begins."""

@@ -48,9 +48,6 @@ class ProcessHosts(Hosts):
         ValueError: If *size* is below 1.
     """
 
-    def __init__(self, size: int | None = None) -> None:
-        super().__init__(size)
-
     @override
     async def start(self) -> Pipe:
         """Start one process. The system calls this."""

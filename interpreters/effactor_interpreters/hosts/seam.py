@@ -24,7 +24,7 @@ class Pipe(Protocol):
 class Hosts(ABC):
     """Describes up to *size* hosts. Each system that uses it starts hosts of its own."""
 
-    def __init__(self, size: int | None) -> None:
+    def __init__(self, size: int | None = None) -> None:
         """Check the size; None means one host for each core."""
         self.size: int | None = None if size is None else count(type(self).__name__, "size", size)
 

@@ -177,17 +177,10 @@ class MailboxConsumer(GroupConsumer):
     """A member of the mailbox's group. It keeps the lease as long as a handler runs."""
 
     def __init__(
-        self,
-        subscriptions: Subscriptions,
-        subscription: Subscription[Any],
-        cell: Cell,
-        broker: RedisBroker,
-        take_ask: Callable[[str], Request | None],
+        self, inbox: RedisInbox, topics: Subscriptions, rules: Subscription[Any], cell: Cell
     ) -> None:
-        """Join the group; *take_ask* returns the ask of a number if it was sent to this actor."""
-        super().__init__(subscriptions, subscription, cell, broker)
-        self._hosted = RemoteActors.of(broker).hosted
-        self._take_ask = take_ask
+        super().__init__(topics, rules, cell, inbox.broker)
+        self._inbox = inbox
 
     @override
     async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
@@ -198,13 +191,13 @@ class MailboxConsumer(GroupConsumer):
             options = SendOptions(**about) if about else None
         except (TypeError, ValueError) as error:
             raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
-        request = self._take_ask(ask)
+        request = self._inbox.take_ask(ask)
         if request is not None and request.envelope is not None:
             envelope, reply = request.envelope, request.reply
         else:
             reply = None
             if ask:
-                reply = self._hosted.reply_to(ask)
+                reply = RemoteActors.of(self._inbox.broker).hosted.reply_to(ask)
                 reply.message = message
             kind: Any = "ask" if ask else "tell"
             envelope = MessageEnvelope(cell, message, kind, None, options, None)
@@ -318,20 +311,18 @@ class RedisInbox(Inbox):
         broker: Any = topics.broker
         if not isinstance(broker, RedisBroker) or broker.session.place != place:
             broker = topics.others.setdefault(place, mailbox.broker)
-        self._broker: RedisBroker = broker
-        self._pending = RemoteActors.of(self._broker).pending
+        self.broker: RedisBroker = broker
+        self._pending = RemoteActors.of(self.broker).pending
         rules: Any = mailbox.subscription
         codec = codec_of(actor.behavior.message_types, mailbox.codec)
         self._topic = topic(rules.topics.name, object, codec=codec)
         self._outbox = Outbox(mailbox, broker, self._topic)
-        self._broker.session.beats.append(self._check)
-        subscription = replace(rules, topics=self._topic)
-        consumer = partial(MailboxConsumer, broker=broker, take_ask=self._take_ask)
-        topics.subscribe(subscription, actor, consumer)
+        self.broker.session.beats.append(self._check)
+        topics.subscribe(replace(rules, topics=self._topic), actor, partial(MailboxConsumer, self))
 
     @override
     async def connect(self) -> None:
-        await self._broker.start()
+        await self.broker.start()
 
     @override
     def put(self, item: Any) -> Future[None] | Full | None:
@@ -363,7 +354,7 @@ class RedisInbox(Inbox):
         else:
             self._places[request.number] = inf
 
-    def _take_ask(self, number: str) -> Request | None:
+    def take_ask(self, number: str) -> Request | None:
         """Return an ask to this actor whose sender still waits; None if there is none."""
         self._places.pop(number, None)
         request = self._asks.pop(number, None)
@@ -376,9 +367,9 @@ class RedisInbox(Inbox):
         """End the asks that are no longer at the server, and have got no reply."""
         for number, request in list(self._asks.items()):
             if request.reply.done():
-                self._take_ask(number)
+                self.take_ask(number)
         if self._places:
-            session = self._broker.session
+            session = self.broker.session
             log = f"{session.prefix}topic:{self._topic.name}"
             oldest = "XRANGE", f"{log}:0", "-", "+", "COUNT", 1
             session.send(("HGET", log, 0), oldest, read=partial(self._checked, list(self._places)))
@@ -397,7 +388,7 @@ class RedisInbox(Inbox):
     @override
     def close(self) -> Iterator[Any]:
         """Return the message that the actor has not begun. Messages at the server stay there."""
-        self._broker.session.beats.remove(self._check)
+        self.broker.session.beats.remove(self._check)
         self._outbox.close()
         for number in self._places:  # the next actor handles them
             self._pending.lose(self._asks[number])
