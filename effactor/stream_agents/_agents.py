@@ -286,7 +286,7 @@ class StreamAgent(Generic[V, R]):
 
 def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
     """Return the name of the topic that replies go to; "" for None."""
-    kinds = StreamAgent | AppTopic | Topic | str | None
+    kinds: Any = StreamAgent, AppTopic, Topic, str, type(None)
     check_type("ask", "reply_to", target, kinds, "an agent, a topic or its name")
     if isinstance(target, str):
         return named_topic(target, object).name  # which refuses what no broker can keep
