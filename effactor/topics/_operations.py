@@ -72,6 +72,7 @@ class Subscribe(Operation[None]):
 def a_topic(where: str, given: Topic[M]) -> Topic[M]:
     """Return the argument if it is a topic."""
     hint = f"; write topic({given!r}, MessageType)" if isinstance(given, str) else ""  # pyright: ignore[reportUnnecessaryIsInstance]
+    hint = "; for the topic of an App, call its send(value=...)" if hasattr(given, "app") else hint
     check_type(where, "topic", given, Topic, "a Topic", hint)
     return given
 

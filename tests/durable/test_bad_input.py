@@ -62,7 +62,12 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.run(program(unwrap(order))(1), id="7"), ValueError, "cell has run again"),
     (lambda d: d.run(order(1).timeout(1), id="7"), TypeError, "move what surrounds the call"),
     (lambda d: d.run(order, id="7"), TypeError, "call it"),
-    (lambda d: d.run(order(object()), id="7"), Unencodable, "convert the object"),
+    (
+        lambda d: d.run(order(object()), id="7"),
+        Unencodable,
+        r"^.order\(<.*encoded: argument \[0\] is .*convert the object.* in shared=",
+    ),
+    (lambda d: d.run(order(*range(9)), id="7"), TypeError, r"run: order\(0, .*: too many"),
     (lambda d: d.run(order(1), id=7), TypeError, r"id must be a string, got 7; write str"),
     (lambda d: d.run(order(1), id=""), ValueError, "not empty"),
     (lambda d: d.signal("8", "ok"), LookupError, "no run with the id '8'"),

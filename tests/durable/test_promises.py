@@ -60,6 +60,7 @@ from effactor import (
 )
 from effactor.coordination import Queue, Semaphore
 from effactor.errors import (
+    HandlerFailed,
     NoInterpreter,
     RunCancelled,
     RunStuck,
@@ -430,6 +431,29 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
     run()
     assert "the run 'r' has failed: str: no" in caplog.text
     assert "has ended without receiving [\"signal 'typo'\"]" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("work", "level", "reason"),
+    [
+        (fail(BusyError()), "WARNING", "BusyError"),
+        (free_signal("ok").timeout(1), "WARNING", "Timeout: signal 'ok' did not end within 1 s"),
+        (fail(HandlerFailed("/book", Read(), KeyError())), "ERROR", "HandlerFailed"),
+        (pure("x").map(int), "ERROR", "ValueError"),
+    ],
+)
+def test_an_ordinary_failure_is_no_error_in_the_log(
+    work: Program[Any, Any], level: str, reason: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    @simulated
+    async def run() -> None:
+        async with process(main := as_main(free_sleep(1).then(work))) as durable:
+            await durable.start(main(), id="r")
+            await asyncio.sleep(5)
+
+    run()
+    assert {record.levelname for record in caplog.records} == {level}
+    assert f"the run 'r' has failed: {reason}" in caplog.text
 
 
 @simulated

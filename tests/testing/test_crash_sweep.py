@@ -7,6 +7,7 @@ import random
 import subprocess
 import sys
 import time
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
@@ -241,6 +242,33 @@ def test_a_dead_process_does_nothing_more() -> None:
         assert seen == {whole, ("begin", *whole), (*whole, *whole)}
         seen.clear()
         log.clear()
+
+
+def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As in pydantic-ai, the clean-up awaits, and then needs the context of its task."""
+    variable = ContextVar[int]("variable")
+    heard: list[object] = []
+    monkeypatch.setattr(sys, "unraisablehook", heard.append)
+
+    async def library() -> None:
+        token = variable.set(1)
+        try:
+            await asyncio.sleep(1)
+        finally:
+            try:
+                await asyncio.sleep(0)
+            finally:
+                variable.reset(token)
+
+    async def call() -> None:
+        await library()
+
+    @program
+    def main() -> Do[None]:
+        yield from free_call(call)
+
+    assert crash_sweep(main())
+    assert (heard, sys.unraisablehook) == ([], heard.append)
 
 
 def test_signals_are_stored_once_and_again_goes_on_with_another_program() -> None:

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from effactor import Actor, ActorRef, ActorSystem, handler
 from effactor.interpreters import MemoryBroker, dry_run
+from effactor.stream_agents import App
 from effactor.topics import (
     Prefix,
     Subscription,
@@ -83,6 +84,11 @@ def declare(subscribed: Any) -> type[Actor[Any]]:
             lambda: free_publish(anything("orders"), Placed(1)),
             TypeError,
             "topic must be a Topic, got 'orders'; write topic('orders', MessageType)",
+        ),
+        (
+            lambda: free_publish(anything(App("shop").topic("orders")), Placed(1)),
+            TypeError,
+            "got <topic orders>; for the topic of an App, call its send(value=...)",
         ),
         (lambda: free_publish_gather(placed, Placed(1), timeout=-1), ValueError, "timeout must be"),
         (

@@ -21,6 +21,7 @@ from effactor._quoting import class_of, error_text, quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._virtual import ROOT
 from effactor.errors import (
+    AskFailed,
     HandlerFailed,
     MailboxFull,
     RunStuck,
@@ -262,10 +263,13 @@ class Driver:
             machine.feed(event)
 
     async def _end(self, machine: Machine) -> str:
+        assert machine.outcome is not None
         end, defect = ending(self._programs.values, machine, self._journal.now())
         last = await self._stored(partial(self._journal.end, self._run, machine.position, end))
         if end.key == "failed" and not self.waiters:
-            LOG.error("the run %s has failed: %s", quoted(self._run), end.what, exc_info=defect)
+            is_fault = defect is not None or isinstance(error_of(machine.outcome), AskFailed)
+            log = LOG.error if is_fault else LOG.warning
+            log("the run %s has failed: %s", quoted(self._run), end.what, exc_info=defect)
         report_unread(self._run, machine.unread() + last)
         return end.body
 

@@ -8,6 +8,7 @@ or imports, or an object of `shared` and its methods. So a step can call nothing
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Iterable
 from functools import partial
 from inspect import isclass, isroutine
@@ -21,7 +22,7 @@ from effactor._arguments import check_type
 from effactor._fields import fields
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import module_of
-from effactor.errors import RunStuck
+from effactor.errors import RunStuck, Unencodable
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program
 from effactor.topics._topic import Topic
@@ -80,12 +81,20 @@ class Programs:
                 f"{where}: {name} is not among the programs ({', '.join(self._known)}); "
                 + ("add it" if body is None else way_out)
             )
-        digest, given = self.values.digest, signature.bind(*args, **kwargs).arguments
+        texts = [*map(quoted, args), *(f"{key}={quoted(it)}" for key, it in kwargs.items())]
+        text = f"{name}({', '.join(texts)})"
+        try:
+            digest, given = self.values.digest, signature.bind(*args, **kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"{where}: {text}: {error}") from None
         defaults = {key: signature.parameters[key].default for key in given}
         said = {key: it for key, it in given.items() if digest(it) != digest(defaults[key])}
-        texts = [*map(quoted, args), *(f"{key}={quoted(it)}" for key, it in kwargs.items())]
-        stored = self.values.dumps([seed, list(args), kwargs, *filter(None, trace)])
-        return Call(name, f"{name}({', '.join(texts)})", digest([name, said]), stored)
+        try:
+            stored = self.values.dumps([seed, list(args), kwargs, *filter(None, trace)])
+        except Unencodable as error:
+            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # its place in that list
+            raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
+        return Call(name, text, digest([name, said]), stored)
 
     def again(self, run: str, again: Again, seed: str) -> Call:
         """Encode the call with which a run goes on, or raise `RunStuck`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from effactor.errors import Timeout
+from effactor.programs._environment import Signal
 from effactor.programs._exits import Died, FailedWith
 from effactor.programs._names import name_of
 from effactor.programs._program import Pure
@@ -58,7 +59,9 @@ class Limited:
     def _ended(self, outcome: Exit[Any, Any]) -> None:
         self._cancel()
         if self.expired and not isinstance(outcome, Died):
-            outcome = FailedWith(Timeout(self.seconds, name_of(self.program)))
+            waited = self.program
+            name = waited.describe() if isinstance(waited, Signal) else name_of(waited)
+            outcome = FailedWith(Timeout(self.seconds, name))
         self.fiber.resume_as(outcome)
 
     def _cancel(self) -> None:

@@ -21,6 +21,7 @@ import asyncio
 import inspect
 import math
 import re
+import sys
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
@@ -167,8 +168,14 @@ class _Life(SimulatedWorld):
 
     def close(self) -> None:
         """Close the coroutines of a process that has died."""
-        with Inside(self):
-            super().end()
+        # Clean-up that needs its task or its context, as that of anyio does, fails here.
+        hook = sys.unraisablehook
+        sys.unraisablehook = lambda _: None
+        try:
+            with Inside(self):
+                super().end()
+        finally:
+            sys.unraisablehook = hook
 
 
 def crash_sweep(
