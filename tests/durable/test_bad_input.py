@@ -121,11 +121,16 @@ async def test_a_run_needs_an_owner() -> None:
 
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A path; and less patience with it."""
-    monkeypatch.setattr(database, "PATIENCE", 0.01)
+    """A path; and shorter pauses for who uses it."""
     monkeypatch.setattr(interpreter, "_POLL", 0.005)
     monkeypatch.setattr(driver, "PAUSE", 0.005)
     return tmp_path / "shop.db"
+
+
+@pytest.fixture
+def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Only for a lock that stays: an ordinary commit of another connection may take longer."""
+    monkeypatch.setattr(database, "PATIENCE", 0.01)
 
 
 def execute(file: Path, sql: str) -> None:
@@ -201,6 +206,7 @@ async def test_the_owner_notices_the_signal_of_another_connection(file: Path) ->
 
 
 @pytest.mark.parametrize("fault", ["locked", "full"])
+@pytest.mark.usefixtures("_impatient")
 async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -> None:
     calls: list[None] = []
 
@@ -225,6 +231,7 @@ async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -
 
 
 @pytest.mark.parametrize("send", [free_ask, free_tell])
+@pytest.mark.usefixtures("_impatient")
 async def test_a_step_waits_for_the_store_of_its_actor(file: Path, send: Any) -> None:
     book, store = virtual(Book, "b"), file.with_name("actors.db")
     main = as_main(send(book, Note("a")).then(free_ask(book, Note("b"))))
