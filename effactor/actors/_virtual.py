@@ -15,7 +15,6 @@ from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef, Unbound
 
 if TYPE_CHECKING:
-    from effactor.actors._spawn_options import SpawnOptions
     from effactor.programs._typevars import M
 
 ROOT = "/virtual/"
@@ -125,9 +124,6 @@ class Address(Unbound):
 
     path: str
     cls: type[Actor[Any]]
-    where: str  # the function that made it, for errors
-    how: SpawnOptions  # for the start of the actor
-    home: Any = None  # the system of the registry that made it
 
 
 def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the field's word
@@ -152,7 +148,7 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the fi
         (True, 'ada')
     """
     path = name_of("virtual", cls, id).path
-    return ActorRef(path, None, Address(path, cls, "virtual", {}))
+    return ActorRef(path, None, Address(path, cls))
 
 
 def is_actor_class(given: object) -> bool:

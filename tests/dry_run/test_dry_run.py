@@ -43,10 +43,12 @@ from effactor import (
     perform,
     program,
     pure,
+    virtual,
 )
 from effactor.actors import VirtualId
 from effactor.errors import ActorNotFound, AskFailed, Livelock, MissingAnswer
 from effactor.interpreters import dry_run
+from effactor.programs import free_ask_stream
 from effactor.traces import TraceRecord, digest
 from effactor_interpreters.dry_run import interpreter
 
@@ -421,9 +423,9 @@ def test_virtual_actors_are_asked_like_others_and_none_is_started() -> None:
 
     @program
     def visit() -> Do[Any, Any]:
-        yield from carts.free_tell(Cart, "ada", Put(1))
-        items = yield from carts.free_ask(Cart, "eu/ada", Put(2))
-        replies = yield from carts.free_ask_stream(Cart, "ada", Put(3))
+        yield from free_tell(virtual(Cart, "ada"), Put(1))
+        items = yield from free_ask(virtual(Cart, "eu/ada"), Put(2))
+        replies = yield from free_ask_stream(virtual(Cart, "ada"), Put(3))
         return items, (yield from replies.to_list())
 
     nothing: list[str] = []

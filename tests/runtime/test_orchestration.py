@@ -170,7 +170,7 @@ def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
             with pytest.raises(ValueError, match="boom"):
                 await self.context.ask(Worker, fail(n))
         assert cold_state.joiners == joiners
-        return cold_state.recovery_made
+        return cold_state.restarts or cold_state.restarts_of_children
 
     assert run(world, body) is None
     assert "restarted" not in log

@@ -30,9 +30,12 @@ from effactor import (
     StopMode,
     StopPolicy,
     VirtualActorRegistry,
+    free_ask,
+    free_tell,
     handler,
     program,
     spaced,
+    virtual,
 )
 from effactor.actors import (
     CancellationToken,
@@ -49,7 +52,7 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.programs import stash
+from effactor.programs import free_ask_stream, stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -213,23 +216,23 @@ async def test_a_handler_of_an_actor_may_ask_virtual_actors_and_so_may_a_program
     class Front(Actor[str]):
         async def on_receive(self, message: str) -> str:
             asked = await registries[0].ask(Echo, "plain", Say(message))
-            run = await self.context.run_free(registries[0].free_ask(Echo, "free", Say(message)))
+            run = await self.context.run_free(free_ask(virtual(Echo, "free"), Say(message)))
             return asked + run
 
     registries: list[VirtualActorRegistry] = []
 
-    registries[:] = [registry] = [VirtualActorRegistry(system)]
+    registries[:] = [VirtualActorRegistry(system)]
     front = await system.spawn(Front)
     assert await front.ask("x") == "xx"
 
     @program
     def both() -> Do[str, Any]:
-        yield from registry.free_tell(Echo, "free", Say("told"))
-        reply = yield from registry.free_ask(Echo, "free", Say("asked"))
+        yield from free_tell(virtual(Echo, "free"), Say("told"))
+        reply = yield from free_ask(virtual(Echo, "free"), Say("asked"))
         return reply
 
     assert await system.run_free(both()) == "asked"
-    asked = registry.free_ask(Session, "s", object())
+    asked = free_ask(virtual(Session, "s"), object())
     assert len(await system.run_free(asked.timeout(10))) == 1
 
 
@@ -239,7 +242,7 @@ async def test_a_program_gets_what_the_handler_raised_as_a_failure(system: Actor
             raise LookupError(message)
 
     registry = VirtualActorRegistry(system)
-    failed = await system.run_free(registry.free_ask(Breaks, "b", "x").exit())
+    failed = await system.run_free(free_ask(virtual(Breaks, "b"), "x").exit())
     assert isinstance(failed, FailedWith)
     assert type(failed.error) is HandlerFailed
     with pytest.raises(LookupError):
@@ -269,16 +272,16 @@ async def test_a_program_takes_the_items_of_a_virtual_actor_one_by_one(system: A
 
     @program
     def first_of_many() -> Do[Any, Any]:
-        replies = yield from registry.free_ask_stream(Counter, "c", Count(1000), credits=1)
+        replies = yield from free_ask_stream(virtual(Counter, "c"), Count(1000), credits=1)
         return (yield from replies.next())
 
-    listed = registry.free_ask_stream(Counter, "c", Count(3)).bind(lambda each: each.to_list())
+    listed = free_ask_stream(virtual(Counter, "c"), Count(3)).bind(lambda each: each.to_list())
     assert not registry.active_count
     assert await system.run_free(listed) == [0, 1, 2]
     assert await system.run_free(first_of_many()) == Some(0)
     await asyncio.sleep(0.001)  # it is asked to stop, and does
     assert log == ["begins", "ends"] * 2
-    failing = registry.free_ask_stream(Counter, "c", Count(4)).bind(lambda r: r.to_list())
+    failing = free_ask_stream(virtual(Counter, "c"), Count(4)).bind(lambda r: r.to_list())
     with pytest.raises(ValueError, match="too far"):
         await system.run_free(failing)
     # A program is a value: run again after the actor has left, it starts the next.
@@ -303,8 +306,8 @@ async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
 
     registry = VirtualActorRegistry(system)
     for kind in (Broken, NotStarting):
-        asked = registry.free_ask(kind, "b", "x")
-        streamed = registry.free_ask_stream(kind, "b", "x").bind(lambda each: each.to_list())
+        asked = free_ask(virtual(kind, "b"), "x")
+        streamed = free_ask_stream(virtual(kind, "b"), "x").bind(lambda each: each.to_list())
         for each in (asked, streamed):
             failed = await system.run_free(each.exit())
             assert isinstance(failed, FailedWith)
@@ -312,15 +315,8 @@ async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
             assert isinstance(failed.error.cause, LookupError)
             assert failed.error.target == f"/sim{VirtualId.of(kind, 'b').path}"
     with pytest.raises(LookupError, match="no"):
-        await system.run_free(registry.free_tell(Broken, "b", "x"))
+        await system.run_free(free_tell(virtual(Broken, "b"), "x"))
     await registry.deactivate_all()
-    assert not registry.active_count
-
-
-async def test_a_program_of_another_systems_registry_is_refused(system: ActorSystem) -> None:
-    registry = VirtualActorRegistry(ActorSystem("elsewhere"))
-    with pytest.raises(RuntimeError, match=r"free_ask: /virtual/.*'elsewhere'.*'sim'"):
-        await system.run_free(registry.free_ask(Session, "s", 1))
     assert not registry.active_count
 
 
@@ -1193,7 +1189,7 @@ async def test_a_system_has_one_registry(system: ActorSystem) -> None:
 def test_a_registry_shows_only_what_is_for_its_users() -> None:
     assert [name for name in dir(VirtualActorRegistry) if not name.startswith("_")] == [
         *("active_count", "active_ids", "ask", "ask_stream", "deactivate", "deactivate_all"),
-        *("free_ask", "free_ask_stream", "free_tell", "is_active", "known_ids", "of"),
+        *("is_active", "known_ids", "of"),
         *("on_deactivate", "tell"),
     ]
 

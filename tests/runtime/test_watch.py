@@ -289,10 +289,10 @@ def test_a_watcher_that_has_stopped_is_forgotten(world: World) -> None:
         watcher = await system.spawn(Watcher, "w")
         mortal: Any = await system.spawn(Mortal, "m")
         await watcher.ask(Job("watch", mortal))
-        assert len(mortal._binding.cold_state.watches.by) == 1
+        assert len(mortal._binding.cold_state.watchers) == 1
         await watcher.stop()
         await watcher.join()
-        assert not mortal._binding.cold_state.watches.by
+        assert not mortal._binding.cold_state.watchers
         await mortal.stop()
         await mortal.join()
         await asyncio.sleep(1)

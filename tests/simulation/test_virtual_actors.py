@@ -19,6 +19,8 @@ from effactor import (
     RegistryStore,
     StopPolicy,
     VirtualActorRegistry,
+    free_ask,
+    virtual,
 )
 from effactor.actors import MemoryRegistryStore, VirtualId
 from effactor.errors import ActorStopped
@@ -161,7 +163,7 @@ async def workload(
             return
         try:
             if order.sender == "program":
-                asked = registry.free_ask(Entity, id_, order, **how)
+                asked = free_ask(virtual(Entity, id_), order)
                 answer = await system.run_free(asked)
             else:
                 answer = await registry.ask(Entity, id_, order, **how)

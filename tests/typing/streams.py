@@ -69,19 +69,6 @@ async def virtual(books: VirtualActorRegistry) -> None:
     assert_type(await books.ask(Book, "moby", Read()), list[str])
 
 
-@program
-def virtual_programs(books: VirtualActorRegistry) -> Do[int, AskFailed | TornPage]:
-    reading: Program[list[str], AskFailed | TornPage] = books.free_ask(Book, "moby", Read())
-    assert_type((yield from reading), list[str])
-    streaming: Program[Replies[str, TornPage], AskFailed] = books.free_ask_stream(
-        Book, "moby", Read(), credits=1
-    )
-    assert_type((yield from streaming), Replies[str, TornPage])
-    other = yield from books.free_ask_stream(Book, "moby", Size())
-    assert_type(other, Replies[Any, Any])
-    return 0
-
-
 class Reader(Actor[Size]):
     """Streams from a child."""
 

@@ -28,9 +28,7 @@ from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unh
 from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.hosts.link import keep
 from effactor_interpreters.hosts.mail import MailLink, Proxy, follow
-from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
-from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
-from effactor_interpreters.runtime.messages.addresses import receiver
+from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped, policy_of
 from effactor_interpreters.runtime.messages.system_messages import Failure
 from effactor_interpreters.runtime.scheduling.states import instance_of
 
@@ -154,7 +152,7 @@ class ToHost(MailLink):
 
     @override
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
-        return receiver(self.system, ref)
+        return self.system.receiver(ref)
 
     def do_fail(self, _answer: Answer, path: str, error: BaseException) -> None:
         """Let the supervisor of a placed actor decide."""
@@ -309,7 +307,7 @@ class StandIn(Actor[Any]):
         if self._has_started and cell.is_alive:
             if is_lost:
                 cell.system.log.error("the host of %s has ended", cell.full_path)
-                cell.cold_state.recovery.over = True
+                cell.cold_state.instance_over = True
                 self._leave()
             cell.fail_soon(Failure(error, None, instance_of(cell)))
 

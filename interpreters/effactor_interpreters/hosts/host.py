@@ -185,7 +185,7 @@ class _ToHome(MailLink):
         """Stop the children of an object, run its `on_stopped`, and forget it."""
         if (cell := self._host.cells.get(path)) is None:
             return None
-        cell.cold_state.recovery.over = cell not in self._started  # then `on_stopped` does not run
+        cell.cold_state.instance_over = cell not in self._started  # then `on_stopped` does not run
         termination.when_stopped(cell, answer)
         self._host.world.deliver(cell, StopRequest(mode, path), urgent=mode != "graceful")
         return answer

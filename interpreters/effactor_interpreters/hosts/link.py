@@ -24,7 +24,7 @@ import pickle
 import traceback
 from contextlib import suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, final
@@ -310,7 +310,7 @@ class _Pickler(_BASE):  # type: ignore[misc]  # cloudpickle has no types
 def _reduced_ref(copier: Copier, ref: ActorRef[Any]) -> Any:
     bound, system = binding_of(ref), copier.link.system
     if type(bound) is Address:
-        return ActorRef, (ref.path, None, replace(bound, home=None))
+        return ActorRef, (ref.path, None, bound)
     if getattr(bound, "system", system) is not system:
         raise TypeError(f"{ref!r} belongs to another system")
     return NotImplemented if isinstance(bound, Unbound) else (_ref, (ref.path, ref.incarnation))

@@ -20,13 +20,13 @@ from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.link import Answer, Call, Link, Outcome
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.context.timers import Tick
+from effactor_interpreters.runtime.context.context import Tick
 from effactor_interpreters.runtime.lifecycle import termination
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.scheduling.run import acting
+from effactor_interpreters.runtime.scheduling.scheduler import acting
 from effactor_interpreters.runtime.scheduling.states import STOPPED, ColdState
 from effactor_interpreters.runtime.streamed_replies.stream import produce
 

@@ -106,19 +106,15 @@ class LoopEnd:
         self._over = False
         self._generator = _until_closed(weakref.ref(self))
         # Its first step makes the loop know it, and waits for nothing.
-        try:
+        with suppress(StopIteration):
             self._generator.__anext__().send(None)
-        except StopIteration:
-            pass
 
     def release(self) -> None:
         """Stop watching: the system was shut down."""
         if not self._over:
             self._over = True
-            try:
+            with suppress(StopIteration):
                 self._generator.aclose().send(None)
-            except StopIteration:
-                pass
 
     async def loop_closes(self) -> None:
         """End the system while its loop still runs."""
@@ -158,12 +154,8 @@ def _warning(system: System) -> str:
             'system.shutdown()"; for an App, also one that only sends or asks, "await app.stop()"'
         )
     busy = [cell.full_path for cell in system.cells.values() if cell.state != IDLE]
-    if not busy:
-        return ""
-    return (
-        f'{busy[0]} was still running when its event loop closed; write "await ref.stop()" and '
-        '"await ref.join()"'
-    )
+    way_out = 'write "await ref.stop()" and "await ref.join()"'
+    return f"{busy[0]} was still running when its event loop closed; {way_out}" if busy else ""
 
 
 async def _until_closed(end: weakref.ref[LoopEnd]) -> AsyncGenerator[None]:
@@ -246,10 +238,8 @@ class LiveWorld:
         Raises:
             RuntimeError: In another loop, which would wait for ever, or on another thread.
         """
-        if asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - None is no error here
+        if asyncio._get_running_loop() is self._loop or self.is_here():  # noqa: SLF001 - or None
             self._loop.call_soon(drain)
-        elif self.is_here():
-            self._loop.call_soon(drain)  # between two times that the loop runs
         else:
             # The run queue has an item already, so this is not called for the next one.
             self._loop.call_soon_threadsafe(drain)
@@ -354,14 +344,11 @@ class LiveWorld:
         made.cell = cell
         return made
 
-    def asker_left(self, cell: Cell) -> None:
-        """Forget the message, if it still waits."""
-        asker_left(cell)
-
     async def let_others_run(self) -> None:
         """Give the event loop a turn."""
         await asyncio.sleep(0)
 
+    asker_left = staticmethod(asker_left)
     signals = staticmethod(heard)
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:

@@ -33,14 +33,14 @@ from effactor_interpreters.brokers.redis.client import decode, encode
 from effactor_interpreters.remote.actors import MOST_UNSENT, NO_STREAM, RemoteActors, Request
 from effactor_interpreters.remote.encoding import codec_of, write_options
 from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
-from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, handler_failed, settle
 from effactor_interpreters.runtime.scheduling.states import stopped_error
-from effactor_interpreters.runtime.topics.group_consumer import QUICK, GroupConsumer
+from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
     from asyncio import Future

@@ -34,7 +34,6 @@ class Timer(Protocol):
 
     def cancel(self) -> None:
         """Make sure that it never fires. Cancelling twice does nothing."""
-        ...
 
 
 class LoopEnd(Protocol):
@@ -42,11 +41,9 @@ class LoopEnd(Protocol):
 
     def release(self) -> None:
         """Stop watching: the system is shut down."""
-        ...
 
     def loop_is_closed(self) -> None:
         """End the system: its loop has closed."""
-        ...
 
 
 class World(Protocol):
@@ -63,11 +60,7 @@ class World(Protocol):
     inline: bool
     direct: bool
     instant: bool
-
-    @property
-    def names(self) -> Names:
-        """Names for systems that are given none."""
-        ...
+    names: Names  # for systems that are given none
 
     @property
     def random(self) -> Random:
@@ -96,7 +89,6 @@ class World(Protocol):
 
     def schedule(self, drain: Callable[[], None]) -> None:
         """Call *drain*, which empties the run queue, soon."""
-        ...
 
     def is_here(self) -> bool:
         """Whether the code that runs now may use what belongs to the loop."""
@@ -104,7 +96,6 @@ class World(Protocol):
 
     def deliver(self, cell: Cell, item: Any, *, urgent: bool = False) -> None:
         """Bring a mailbox item to a cell; *urgent* ones overtake the others."""
-        ...
 
     def in_thread(
         self, executor: Callable[[], Executor], function: Callable[[], Any]
@@ -122,7 +113,6 @@ class World(Protocol):
 
     def wake(self, cell: ConfiguredCell) -> None:
         """Learn that a cell whose messages wait in a queue of its own has some."""
-        ...
 
     def cores(self) -> int:
         """Return the number of hosts of a dispatcher that does not name one."""
@@ -146,11 +136,9 @@ class World(Protocol):
 
     def put_back(self, cell: Cell, items: list[Any]) -> None:
         """Bring mailbox items to a cell a second time, before all others, in order."""
-        ...
 
     def pass_on(self, cell: ConfiguredCell, item: Any) -> None:
         """Bring an item to a cell that has waited for the messages in the cell's inbox."""
-        ...
 
     def returning(
         self, reply: Any, source: Cell, what: str, envelope: MessageEnvelope | None = None
@@ -163,7 +151,6 @@ class World(Protocol):
 
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call *callback*, once, when no message is under way in *system* and no handler runs."""
-        ...
 
     def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         """Call a function of the outside world for `free_call`."""
@@ -171,7 +158,6 @@ class World(Protocol):
 
     def failed(self, cell: Cell, message: Any, error: BaseException) -> None:
         """Note an exception of a handler that no sender receives."""
-        ...
 
     def promise(self, cell: Cell) -> asyncio.Future[Any]:
         """Make the future in which a task awaits a reply; to cancel it is to leave, as a sender."""
@@ -179,11 +165,9 @@ class World(Protocol):
 
     def asker_left(self, cell: Cell) -> None:
         """Learn that the sender of a message to a cell has left: the message is not to be kept."""
-        ...
 
     async def let_others_run(self) -> None:
         """Let the event loop have a turn, in a coroutine that sends much and waits for nothing."""
-        ...
 
     def signals(
         self, system: System, callback: Callable[[str], object]
@@ -196,20 +180,15 @@ class World(Protocol):
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:
         """Learn of a dead letter for the actor of this full path; *lost* as in `dead_letter`."""
-        ...
 
     def found_closed(self, cell: Cell) -> None:
         """Learn that what somebody does depends on *cell* having stopped taking messages."""
-        ...
 
     def looked_at(self, cell: Cell) -> None:
         """Learn that what somebody does depends on how many messages *cell* has handled."""
-        ...
 
     def restarted(self, cell: Cell, error: BaseException) -> None:
         """Learn that an actor has got a new instance, because of *error*."""
-        ...
 
     def refuel(self, path: str) -> None:
         """Learn that a program of *path* has run long without waiting, and goes on."""
-        ...

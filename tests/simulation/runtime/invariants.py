@@ -174,16 +174,15 @@ def cell_is_empty(play: Play, cell: Any) -> None:
         "open mailbox": type(cell.mailbox) is not Closed,
     }
     if cold_state is not None:
-        watches, recovery = cold_state.watches, cold_state.recovery_made
-        backoff = None if recovery is None else recovery.backoff
+        backoff = cold_state.backoff
         left |= {
             "children": cold_state.children,
             "joiners": cold_state.joiners,
             "stashed": cold_state.stashed,
             "envelope": cold_state.envelope if cell not in play.crashed else None,
             "grace_timer": cold_state.grace_timer,
-            "watchers": watches is not None and watches.by,
-            "watched": watches is not None and watches.of,
+            "watchers": cold_state.watchers,
+            "watched": cold_state.watching,
             "back-off": backoff is not None and not backoff.done(),
         }
         configuration = cold_state.configuration

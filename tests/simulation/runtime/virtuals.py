@@ -19,9 +19,12 @@ from effactor import (
     SendOptions,
     StopPolicy,
     VirtualActorRegistry,
+    free_ask,
     free_sleep,
+    free_tell,
     program,
     spaced,
+    virtual,
 )
 from effactor.actors import MemoryRegistryStore, RestForOneStrategy, VirtualId
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -94,14 +97,14 @@ class ToVirtual(Sender):
     def free_tell_it(self, id_: str, job: Job) -> Do[None]:
         """Tell from a program."""
         entry = self._begins(self.ref(id_), job, "tell", None)
-        telling = self._registry.free_tell(self._kind, id_, job, **self._how)
+        telling = free_tell(virtual(self._kind, id_), job)
         yield from self._watching(entry, telling)
 
     @program
     def free_ask_it(self, id_: str, job: Job, timeout: float | None) -> Do[None]:
         """Ask from a program."""
         entry = self._begins(self.ref(id_), job, "ask", None)
-        asking = self._registry.free_ask(self._kind, id_, job, timeout=timeout, **self._how)
+        asking = free_ask(virtual(self._kind, id_), job, timeout=timeout)
         yield from self._watching(entry, asking)
 
 

@@ -77,7 +77,13 @@ from effactor_interpreters.runtime.messages.outcomes import (
     is_unhandled,
     note_handling,
 )
-from effactor_interpreters.runtime.messages.replies import EndCallback, ProgramWait, Wait, wait_for
+from effactor_interpreters.runtime.messages.replies import (
+    EndCallback,
+    ProgramWait,
+    Wait,
+    reject,
+    wait_for,
+)
 from effactor_interpreters.runtime.messages.system_messages import (
     Continue,
     Failure,
@@ -91,8 +97,7 @@ from effactor_interpreters.runtime.scheduling.current_task import (
     current_tasks,
     known_as,
 )
-from effactor_interpreters.runtime.scheduling.run import FiberOwner
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD, check_here
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD, FiberOwner, check_here
 from effactor_interpreters.runtime.scheduling.states import (
     IDLE,
     NO_MESSAGE,
@@ -251,17 +256,22 @@ class Cell(TaskProtocol, FiberOwner):
         """List what runs handlers of this actor, and waits."""
         if self.driver is not None:
             yield self.driver
+        for routee in () if self.leads is None else self.leads.routees:
+            if routee.front is self:  # a worker of a pool is an actor of its own
+                yield from routee.drivers()
 
     def ready_for_mail(self) -> None:
         """Learn that it has started."""
         system = self.system
         if system.observed and Started in system.events.wanted:
             system.events.emit(Started(self.ref.path, self.clock()))
+        if self.configuration is not None and self.configuration.policy is not None:
+            self.configuration.policy.begin(self)
 
     def priority_of(self, message: Any) -> int:
         """Say how urgent a message is if its sender says nothing."""
         kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-        return self.behavior.priority_of(kind)
+        return (self.leads or self).behavior.priority_of(kind)
 
     @property
     def guarded(self) -> bool:
@@ -363,9 +373,7 @@ class Cell(TaskProtocol, FiberOwner):
         driver = self.driver
         if driver is None or self.state != SUSPENDED or not isinstance(driver.waiting, Wait):
             return None
-        if self.guarded:
-            return None
-        return driver.waiting.link()
+        return None if self.guarded else driver.waiting.link()
 
     ask_stream = ask_stream
 
@@ -416,8 +424,7 @@ class Cell(TaskProtocol, FiberOwner):
         if isinstance(message, SystemMessage) and message.has_mail:
             message = message.about
         if reply is not None:
-            if not reply.done():
-                reply.set_exception(stopped_error(self, message))
+            reject(reply, stopped_error(self, message))
         elif not isinstance(message, SystemMessage):
             self.system.dead_letter(message, self.full_path, why_stopped(self), NOBODY)
 
@@ -522,6 +529,8 @@ class Cell(TaskProtocol, FiberOwner):
 
     def crashed(self, error: BaseException) -> None:
         """Stop at once: KeyboardInterrupt and its like are for the whole process."""
+        for _slot, driver in () if self.leads is None else self.leads.cut_off():
+            driver.close()
         for child in list(self.children.values()):
             child.crashed(error)
             if child.driver is not None:
@@ -671,17 +680,6 @@ class Cell(TaskProtocol, FiberOwner):
             return
         check_here(system, "ref.join")
         await join(self)
-
-    def replace_actor(self) -> None:
-        """Make a new instance in place of the failed one."""
-        factory = self.cold_state.factory or type(self.actor)
-        actor = factory()
-        if actor is self.actor or hasattr(actor, "_cell"):
-            raise TypeError(
-                f"{quoted(factory)} returned an actor that is already spawned; it must return a "
-                "new actor"
-            )
-        self.adopt(actor)
 
 
 def _not_a_reply(cell: Cell, message: Any, generator: Any) -> TypeError:

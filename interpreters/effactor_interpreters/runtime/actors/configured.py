@@ -11,7 +11,7 @@ import math
 from collections import deque
 from dataclasses import dataclass
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Protocol, cast, final
+from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
@@ -23,70 +23,36 @@ from effactor.actors._spawn_options import DEFAULT
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
-from effactor_interpreters.runtime.asking.ask import (
-    Asker,
-    tell_in_envelope,
-)
+from effactor_interpreters.runtime.asking.ask import Asker, tell_in_envelope
 from effactor_interpreters.runtime.dispatch.driver import BATCH
-from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
+from effactor_interpreters.runtime.lifecycle.termination import policy_of
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue
 from effactor_interpreters.runtime.messages.dead_letters import tell_of_drop
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, opened
-from effactor_interpreters.runtime.messages.replies import (
-    ROOM_OF,
-    RoomWait,
-    new_reply,
-    outcome,
+from effactor_interpreters.runtime.messages.envelope import (
+    MessageEnvelope,
+    Question,
+    in_envelope,
+    opened,
 )
+from effactor_interpreters.runtime.messages.replies import ROOM_OF, RoomWait, new_reply, outcome
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.middleware.chain import Chain
 from effactor_interpreters.runtime.middleware.persistence import Persistence
+from effactor_interpreters.runtime.middleware.pipeline import chained
 from effactor_interpreters.runtime.scheduling.current_task import known_as
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 from effactor_interpreters.runtime.scheduling.states import IDLE, RUNNING, STOPPED, Closed
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import Middleware, SendOptions
+    from effactor.actors._envelope import Middleware, Next, SendOptions
     from effactor.actors._mailboxes import Inbox
     from effactor.actors._spawn_options import Props
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.dispatch.dispatchers import Dispatcher
-    from effactor_interpreters.runtime.dispatch.driver import Driver
-    from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
-    from effactor_interpreters.runtime.lifecycle.stop_policies import Policy
+    from effactor_interpreters.runtime.lifecycle.termination import Policy
     from effactor_interpreters.runtime.messages.replies import Link
     from effactor_interpreters.runtime.system.system import System
-
-
-class Host(Protocol):
-    """What starts a virtual actor when it is needed, and keeps the messages that it leaves."""
-
-    def takes(self, cell: Cell, item: Any) -> bool:
-        """Take an item of the mailbox that the actor refuses, or say that it must not."""
-        ...
-
-    def forget_withdrawn(self) -> ConfiguredCell:
-        """Forget the asks that it keeps whose senders have left, and return the present cell."""
-        ...
-
-    def is_owner(self) -> bool:
-        """Tell whether no other process may have started the actor meanwhile."""
-        ...
-
-    def arriving(self) -> Generator[Any, Any, None]:
-        """Learn, in the actor's driver, that it is about to start."""
-        ...
-
-    def failed(self, error: BaseException) -> None:
-        """Learn that it did not start, before it refuses its messages."""
-        ...
-
-    def leaving(self) -> Generator[Any, Any, None]:
-        """Learn, in the actor's driver, that it has cleaned up."""
-        ...
+    from effactor_interpreters.runtime.virtual.activation import Activation
 
 
 @final
@@ -101,13 +67,12 @@ class Configuration:
     inbox: Inbox | None = None  # where its messages wait, if its mailbox has rules
     time_to_live: float | None = None  # seconds that a message may wait, unless its sender says
     middlewares: tuple[Middleware, ...] = ()  # the outermost first
-    chain: Chain | None = None
+    chain: tuple[Middleware, Next] | None = None  # the outermost, and its `next_fn`
     policy: Policy | None = None  # when it stops by itself
     dispatcher: Dispatcher | None = None  # where `def` handlers run, if in threads
     router: Router | None = None  # lets several cells handle its messages at once
     knows_object: bool = False  # whether a host has told its stop policy and subscriptions
-    begun: int = 0  # how many of its middlewares have started, and not stopped
-    host: Host | None = None  # of a virtual actor: starts it, and takes the messages that it leaves
+    host: Activation | None = None  # starts a virtual actor, and takes the messages that it leaves
 
     def __post_init__(self) -> None:
         mailbox, middlewares = self.props.mailbox, self.props.middlewares
@@ -116,17 +81,12 @@ class Configuration:
         if mailbox is not None:
             self.inbox, self.time_to_live = mailbox.open(), mailbox.time_to_live
         if middlewares:
-            self.middlewares, self.chain = middlewares, Chain(middlewares)
+            self.middlewares, self.chain = middlewares, (middlewares[0], chained(middlewares[1:]))
 
     def settle(self) -> None:
         """Find out what its messages need, when a setting was added."""
         self.has_limits = self.time_to_live is not None or self.policy is not None
         self.is_bare = not (self.has_limits or self.dispatcher or self.chain)
-
-    def end(self) -> None:
-        """End the stop policy, whose timer must not fire any more."""
-        if self.policy is not None:
-            self.policy.end()
 
 
 @final
@@ -178,20 +138,6 @@ class ConfiguredCell(Cell):
         """Return what it waits for, or what a message to it waits for."""
         router = self.configuration_made.router
         return super().link() if router is None else router.link()
-
-    @override
-    def priority_of(self, message: Any) -> int:
-        router = self.configuration_made.router
-        behavior = self.behavior if router is None else router.behavior
-        kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-        return behavior.priority_of(kind)
-
-    @override
-    def crashed(self, error: BaseException) -> None:
-        router = self.configuration_made.router
-        for _member, driver in () if router is None else router.cut_off():
-            driver.close()
-        super().crashed(error)
 
     @property
     def can_take(self) -> bool:
@@ -274,7 +220,7 @@ class ConfiguredCell(Cell):
     def put_first(self, item: Any) -> None:
         """Put an item before all others; a message gets an envelope like any other."""
         if not isinstance(item, MessageEnvelope | Question | SystemMessage):
-            item = MessageEnvelope(self, item, "tell", None, None, None)
+            item = in_envelope(self, item, None)
         super().put_first(item)
         if self.state == IDLE and self.configuration_made.router is not None:
             self.enqueue()  # one of its handlers has put it back, and goes on
@@ -344,20 +290,6 @@ class ConfiguredCell(Cell):
         elif queue:
             self.mail_came()
 
-    @override
-    def drivers(self) -> Iterator[Driver | TaskDriver]:
-        yield from super().drivers()
-        router = self.configuration_made.router
-        if router is not None:
-            yield from router.drivers()
-
-    @override
-    def ready_for_mail(self) -> None:
-        super().ready_for_mail()
-        policy = self.configuration_made.policy
-        if policy is not None:
-            policy.begin(self)
-
 
 def _is_message(item: Any) -> bool:
     return not isinstance(opened(item)[0], SystemMessage)
@@ -408,12 +340,10 @@ def configure_later(cell: Cell) -> None:
         return
     # Of one layout: see `ConfiguredCell`.
     cell.__class__ = ConfiguredCell
-    made = cast("ConfiguredCell", cell)
+    made: Any = cell
     made.configure(Configuration(DEFAULT))
-    queue = made.queue
-    assert queue is not None
     if mailbox is not None:
         # A batch that runs now goes on with the old deque, and finds it empty.
-        queue.items.extend(mailbox)
+        made.queue.items.extend(mailbox)
         mailbox.clear()
     forget_methods(cell.ref)

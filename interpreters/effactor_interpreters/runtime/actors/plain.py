@@ -12,10 +12,13 @@ from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import (
     ask_in_envelope_nowait,
     awaiting,
+    begin,
+    enter,
     patience,
+    queue,
     tell_in_envelope,
+    waiting,
 )
-from effactor_interpreters.runtime.asking.inline import begin, enter, queue, waiting
 from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import WORK

@@ -9,8 +9,11 @@ from typing import TYPE_CHECKING, Any, cast, final
 from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
-from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of, stop_by_policy
-from effactor_interpreters.runtime.lifecycle.termination import when_stopped
+from effactor_interpreters.runtime.lifecycle.termination import (
+    policy_of,
+    stop_by_policy,
+    when_stopped,
+)
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.messages.system_messages import START

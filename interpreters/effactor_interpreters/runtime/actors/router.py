@@ -26,7 +26,7 @@ from effactor_interpreters.runtime.scheduling.current_task import coroutine
 from effactor_interpreters.runtime.scheduling.states import IDLE, NO_MESSAGE, QUEUED, STOPPED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Generator
     from contextvars import Context
 
     from effactor.actors._actor import Actor
@@ -459,12 +459,6 @@ class Router:
                     routee.driver = None
         self._look()
         return ended
-
-    def drivers(self) -> Iterator[Driver | TaskDriver]:
-        """List what runs the handlers of slots."""
-        for routee in self.routees:
-            if type(routee) is HandlerSlot and routee.driver is not None:
-                yield routee.driver
 
     # ------------------------------------------------------------ life
 

@@ -6,6 +6,7 @@ ends by itself, and a handler that waits for a future may be woken by anyone.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, ref
 
@@ -18,7 +19,7 @@ from effactor_interpreters.runtime.messages.replies import (
     when_settled,
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import Run
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -83,8 +84,6 @@ def _sentence(who: Cell, whom: Cell, about: Any) -> str:
 class Outsider:
     """Stands for a task or a run that takes the items of a stream, as an actor does."""
 
-    __slots__ = ("_who", "asked", "system")
-
     def __init__(self, system: Scheduler, who: Any) -> None:
         """Begin; *who* is the task or run."""
         self.system: Scheduler = system
@@ -111,16 +110,14 @@ class Outsider:
         return self.asked
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Asked:
     """A `Link` of its own: the ask of a task or a run, or the only handler left of an actor."""
 
-    __slots__ = ("end", "message", "reply", "target")
-
-    def __init__(self, target: Cell, message: Any, reply: Any = None) -> None:
-        self.target: Cell = target
-        self.message: Any = message
-        self.end: tuple[Any, int] | None = None
-        self.reply: Any = reply
+    target: Cell
+    message: Any
+    reply: Any = None
+    end: tuple[Any, int] | None = None
 
 
 def fail(reply: Any, deadlock: Deadlock) -> None:

@@ -38,21 +38,16 @@ def ask_from_thread(
         ActorStopped: If the system's event loop is closed.
     """
     if asyncio._get_running_loop() is cell.system.loop:  # noqa: SLF001 - None is no error here
-        _on_its_loop(cell, "ask_threadsafe", message, _nothing)  # a simulation has its own error
+        _on_its_loop(cell, "ask_threadsafe", message, lambda: None)  # a simulation may refuse
         raise RuntimeError(
             f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
             "would block its reply; write await ref.ask(...)"
         )
     patience(cell.system, timeout, "ask_threadsafe")  # what makes no sense is refused here
     asking = _Asking(cell, message, timeout, options)
-    promised = asking.promised
-    promised.add_done_callback(partial(_withdraw, cell, asking.reply))
+    asking.promised.add_done_callback(partial(_withdraw, cell, weakref.ref(asking)))
     _on_its_loop(cell, "ask_threadsafe", message, asking)
-    return promised
-
-
-def _nothing() -> None:
-    """Do nothing."""
+    return asking.promised
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -81,17 +76,10 @@ class _Telling:
             cell.system.dead_letter(self._message, cell.full_path, _LOOP_CLOSED, _LOOP_CLOSED)
 
 
-@dataclass(eq=False, repr=False, slots=True)
-class _Reply:
-    """Where the reply of an ask from another thread goes, once there is one.
-
-    Held weakly, so that a thread which waits does not keep alive what can come no more.
-    """
-
-    future: weakref.ref[Any] | None = None
-
-
-@dataclass(eq=False, repr=False, slots=True)
+@dataclass(
+    eq=False,
+    repr=False,
+)
 class _Asking:
     """An ask of another thread; the loop, and then the reply, keep it alive."""
 
@@ -100,7 +88,8 @@ class _Asking:
     _timeout: float | None
     _options: SendOptions | None
     promised: Future[Any] = field(default_factory=Future[Any])
-    reply: _Reply = field(default_factory=_Reply)
+    # Weak, as what `promised` has of this: a thread that waits must keep neither alive.
+    reply: weakref.ref[Any] | None = None
 
     def __call__(self) -> None:
         """Ask, on the loop's thread."""
@@ -114,7 +103,7 @@ class _Asking:
             # Otherwise, the caller on the other thread would wait for ever.
             self._fail(error)
             return
-        self.reply.future = weakref.ref(future)
+        self.reply = weakref.ref(future)
         future.add_done_callback(self._replied)
         if self.promised.cancelled():
             future.cancel()  # meanwhile
@@ -132,7 +121,7 @@ class _Asking:
             self.promised.set_exception(error)
 
     def _over(self) -> ActorStopped:
-        delivered = self.reply.future is not None
+        delivered = self.reply is not None
         path = self._cell.full_path
         return ActorStopped(path, self._message, _LOOP_CLOSED, delivered=delivered)
 
@@ -142,14 +131,13 @@ class _Asking:
             self._fail(self._over())
 
 
-def _withdraw(cell: Cell, reply: _Reply, promised: Future[Any]) -> None:
+def _withdraw(cell: Cell, asking: weakref.ref[_Asking], promised: Future[Any]) -> None:
     """Cancel an ask when the sender has cancelled its future, on any thread."""
     if not promised.cancelled():
         return
 
     def cancel() -> None:
-        future = None if reply.future is None else reply.future()
-        if future is not None:
+        if (alive := asking()) and alive.reply and (future := alive.reply()):
             future.cancel()
 
     with suppress(RuntimeError, ActorStopped):  # without a loop there is nothing to give up

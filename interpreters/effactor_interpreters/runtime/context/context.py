@@ -1,34 +1,41 @@
-"""`CellContext`: the object that an actor sees as `self.context`, with `become`."""
+"""`CellContext`: the object that an actor sees as `self.context`, with `become` and timers."""
 
 from __future__ import annotations
 
 import types
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import dataclass
+from math import floor
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from typing_extensions import override
+
+from effactor._arguments import number
+from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._behavior_builder import becoming, check_become, names_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
+from effactor.errors import ActorStopped
 from effactor.programs._operation import a_ref, check_options, check_spawn
-from effactor.programs._sending import Become, Unbecome
+from effactor.programs._sending import Become, CancelTimer, ScheduleOnce, Timer, Unbecome
 from effactor.programs._typevars import A, M
+from effactor.schedules._kinds import SHORTEST
+from effactor.traces._record import brief
 from effactor_interpreters.runtime.context.orchestration import Orchestrating, lives
-from effactor_interpreters.runtime.context.timers import ContextTimers
 from effactor_interpreters.runtime.dispatch.dispatchers import handled_in_thread
 from effactor_interpreters.runtime.lifecycle.termination import unwatch, watch
 from effactor_interpreters.runtime.mailbox.open_mailbox import put_back
-from effactor_interpreters.runtime.messages.envelope import envelope_of
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, because_of, envelope_of
+from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import known_as
-from effactor_interpreters.runtime.scheduling.run import actor_of
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
-from effactor_interpreters.runtime.scheduling.states import RUNNING
+from effactor_interpreters.runtime.scheduling.scheduler import acting, actor_of, check_here
+from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED, why_stopped
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from typing_extensions import Unpack
 
-    from effactor.actors._behavior import Behavior
     from effactor.actors._envelope import Envelope, SendOptions
     from effactor.actors._ref import ActorRef, StopManner
     from effactor.actors._spawn_options import SpawnOptions
@@ -41,6 +48,8 @@ if TYPE_CHECKING:
 def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:
     """Let *handlers*, which are checked, take the messages of an actor, from the next one on.
 
+    Without any, those of its class take them again.
+
     Raises:
         RuntimeError: If one is a method of another actor.
     """
@@ -51,12 +60,9 @@ def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:
                 f"become: {names_of((handler,))[0]} is not a method of {cell.full_path}; an actor "
                 "can become only its own methods, as in become(self.method)"
             )
-    _adopt(cell, becoming(type(cell.actor).__effactor_behavior__, cell.actor, handlers))
-
-
-def unbecome(cell: Cell) -> None:
-    """Let the handlers of its class take the messages of an actor again."""
-    _adopt(cell, type(cell.actor).__effactor_behavior__)
+    own = type(cell.actor).__effactor_behavior__
+    cell.behavior = becoming(own, cell.actor, handlers) if handlers else own
+    cell.plain = cell.behavior.plain
 
 
 def check_inside(cell: Cell, what: str) -> None:
@@ -71,11 +77,6 @@ def check_inside(cell: Cell, what: str) -> None:
         )
 
 
-def _adopt(cell: Cell, behavior: Behavior) -> None:
-    cell.behavior = behavior
-    cell.plain = behavior.plain
-
-
 def _actor_of(fiber: Fiber, what: str) -> Cell:
     instead = f"has no handlers; return {what}(...) from a handler of the actor that must change"
     return actor_of(fiber, what, instead)
@@ -83,7 +84,7 @@ def _actor_of(fiber: Fiber, what: str) -> Cell:
 
 BECOMING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     Become: lambda operation, fiber: become(_actor_of(fiber, "become"), operation.handlers),
-    Unbecome: lambda _operation, fiber: unbecome(_actor_of(fiber, "unbecome")),
+    Unbecome: lambda _operation, fiber: become(_actor_of(fiber, "unbecome"), ()),
 }
 """What the operations do."""
 
@@ -100,16 +101,13 @@ def check_temporary(actor: Actor[Any]) -> None:
 
 
 @known_as("ActorContext")
-class CellContext(Orchestrating, ContextTimers):
+class CellContext(Orchestrating):
     """The implementation of `ActorContext`, which has the full documentation.
 
     It is created at each use of `self.context`, because few actors use it.
     """
 
-    __slots__ = ("_cell",)
-
-    def __init__(self, cell: Cell) -> None:
-        self._cell = cell
+    __slots__ = ()
 
     @property
     def self_ref(self) -> ActorRef[Any]:
@@ -210,9 +208,162 @@ class CellContext(Orchestrating, ContextTimers):
     def unbecome(self) -> None:
         """Use the handlers of the class again."""
         check_inside(self._cell, "unbecome")
-        unbecome(self._cell)
+        become(self._cell, ())
 
     def unstash_all(self) -> int:
         """Put all stashed messages back into the mailbox, and return their number."""
         check_inside(self._cell, "unstash_all")
         return put_back(self._cell)
+
+    def schedule_once(
+        self, delay: float, message: Any, to: ActorRef[Any] | None = None
+    ) -> Scheduled:
+        """Send a message after a delay."""
+        cell, ref = self._cell, _checked("schedule_once", self._cell, to)
+        number("schedule_once", "delay", delay)
+        timer = Scheduled(cell, message, ref, "once")
+        envelope = envelope_of(cell.system.current_cell())
+        _tell_once(ScheduleOnce(delay, ref, message), timer, cell, envelope)
+        return timer
+
+    def every(self, interval: float, message: Any, to: ActorRef[Any] | None = None) -> Recurring:
+        """Send a message repeatedly, at each multiple of an interval from now."""
+        ref = _checked("every", self._cell, to)
+        number("every", "interval", interval, least=SHORTEST)
+        return Recurring(self._cell, interval, message, ref)
+
+
+def _checked(where: str, cell: Cell, to: ActorRef[Any] | None) -> ActorRef[Any]:
+    check_here(cell.system, f"context.{where}")
+    if to is not None:
+        a_ref(where, to, "to")
+    if cell.state == STOPPED:  # nothing would ever end the timer
+        raise ActorStopped(cell.full_path, None, why_stopped(cell))
+    return cell.ref if to is None else to
+
+
+def _tell_once(
+    operation: ScheduleOnce[Any], timer: object, sender: Any, envelope: MessageEnvelope | None
+) -> None:
+    """Tell a message later, because of the one in *envelope*, unless *timer* is removed."""
+    system, ref, message = sender.system, operation.ref, operation.message
+
+    def fire() -> None:
+        system.timers.remove(timer)
+        # The actor that scheduled the message is the sender, even if this actor has stopped.
+        with acting(sender), because_of(sender, envelope):
+            system.tell_late(ref, message)
+
+    what = f"schedule_once of {type(message).__name__} to {ref.path}"
+    handle = system.world.call_later(operation.delay, system.carrier.bound(fire), what)
+    system.timers.add(timer, getattr(sender, "front", None), handle)  # a run has none
+
+
+def _schedule_once(operation: ScheduleOnce[Any], fiber: Fiber) -> Timer:
+    timer = Timer(operation.delay, operation.ref, operation.message)
+    _tell_once(operation, timer, fiber.owner, envelope_of(fiber.owner))
+    return timer
+
+
+SCHEDULING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    ScheduleOnce: _schedule_once,
+    CancelTimer: lambda operation, fiber: fiber.owner.system.timers.remove(operation.timer),
+}
+"""What the operations of programs do."""
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Scheduled:
+    """A timer of `self.context` that sends a message."""
+
+    _owner: Cell
+    _message: Any
+    _ref: ActorRef[Any]
+    _when: str
+
+    def cancel(self) -> bool:
+        """Cancel the timer. Return whether it was still active."""
+        check_here(self._owner.system, "cancel")
+        return self._owner.system.timers.remove(self)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<timer of {quoted(self._message)} to {self._ref.path}, {self._when}>"
+
+
+class Recurring(Scheduled):
+    """A timer that sends a message repeatedly."""
+
+    recurs: ClassVar[bool] = True  # for the simulator: its timer never ends by itself
+
+    def __init__(self, owner: Cell, interval: float, message: Any, ref: ActorRef[Any]) -> None:
+        super().__init__(owner, message, ref, f"every {interval:g} s")
+        self._interval = interval
+        self._began: float = owner.clock()
+        self._number: int = 0
+        self._last: Tick | None = None
+        self._wait()
+
+    def _wait(self) -> None:
+        """Wait for the next multiple: of the beginning, so that delays do not add up."""
+        owner = self._owner
+        now = owner.clock()
+        # If the loop was busy for several intervals, there is only one message.
+        # The clock may be a little before the multiple that has just come.
+        self._number = max(self._number, floor((now - self._began) / self._interval)) + 1
+        delay = max(0.0, self._began + self._number * self._interval - now)
+        what = f"every of {type(self._message).__name__} to {self._ref.path}"
+        handle = owner.system.world.call_later(delay, self._fire, what)
+        owner.system.timers.add(self, owner, handle)
+
+    def _fire(self) -> None:
+        with acting(self._owner):
+            if self._last is not None:
+                self._owner.system.world.looked_at(self._last.target)
+            if (self._last is None or not self._last.is_waiting) and not self._told():
+                self.cancel()
+            else:
+                self._wait()
+
+    def _told(self) -> bool:
+        """Tell the message; return whether there can be a next time."""
+        ref = self._ref
+        target = self._owner.system.known_cell(ref)
+        if target is None or target.closed:
+            self._owner.system.tell_late(ref, self._message)  # a dead letter
+            return ref.incarnation is None  # otherwise, no new actor will have this ref
+        self._last = Tick(target, self._message)
+        target.system.world.deliver(target, self._last)
+        return True
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Tick(SystemMessage):
+    """A message of `every`, which knows whether it has been taken up."""
+
+    has_mail = True
+
+    target: Cell  # whose mailbox it is in
+    message: Any
+    taken: bool = False  # whether its handler has started
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether it is still on its way, or in a mailbox."""
+        return not self.taken and not self.target.closed
+
+    @property
+    @override
+    def about(self) -> Any:
+        return self.message
+
+    @override
+    def __repr__(self) -> str:
+        return brief(self.message)
+
+
+def take_tick(cell: Cell, tick: Tick) -> Generator[Any, Any, None]:
+    """Let the message of a timer be handled like any other."""
+    tick.taken = True
+    cell.put_first(tick.message)
+    yield from ()

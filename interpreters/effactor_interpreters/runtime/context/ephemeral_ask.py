@@ -2,25 +2,26 @@
 
 An ephemeral actor that fails is stopped, whatever its parent's strategy says: the ask carries
 the failure, and a new instance would never receive a message.
+
+Most ephemeral actors have no hooks, reply at once, and no other code has their refs. They need no
+fiber, no mailbox and no turn of their own: their whole life runs on the sender's stack, in
+`ask_at_once`. All others need an `EphemeralAsk`, which may wait.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, final
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef, binding_of
-from effactor.errors import AskFailed, AskTimeout, HandlerFailed
+from effactor.actors._message import PLAIN
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._lifecycle import Join, Stop
-from effactor.programs._operation import Operation
-from effactor.programs._program import Always, FlatMap, Pure
-from effactor.programs._resources import Ensure
 from effactor.programs._sending import Ask, AskEphemeral
-from effactor.programs._structure import function_name
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.parallel import foretell
 from effactor_interpreters.fibers.signals import (
@@ -28,40 +29,39 @@ from effactor_interpreters.fibers.signals import (
     FAILURE,
     FATAL,
     INTERRUPT,
+    LATER,
     SUCCESS,
     SUSPENDED,
     OperationFailed,
 )
-from effactor_interpreters.runtime.asking.ask import expire
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.actors.plain import PlainCell
+from effactor_interpreters.runtime.asking.ask import awaiting, begin, expire, waiting
+from effactor_interpreters.runtime.dispatch.driver import DONE
 from effactor_interpreters.runtime.lifecycle.termination import when_stopped
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.envelope import Question
+from effactor_interpreters.runtime.messages.outcomes import WORK, as_failure
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
+from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.scheduling.scheduler import BUDGET, RESERVE
+from effactor_interpreters.runtime.scheduling.states import RUNNING, STOPPED, Closed
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import Binding, StopManner
+    from effactor.actors._ref import StopManner
     from effactor.programs._exits import Exit
-    from effactor.programs._program import Program
     from effactor_interpreters.fibers.fiber import Deadline
-    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Link
     from effactor_interpreters.runtime.system.system import System
 
-    RunAs = Callable[[Cell, Program[Any, Any]], Coroutine[Any, Any, Any]]
 
-
+@dataclass(eq=False, repr=False, slots=True)
 class Input:
     """An input for an actor that has yet to be made: only then is it known what it takes."""
 
-    __slots__ = ("given",)
-
-    def __init__(self, given: Any) -> None:
-        self.given: Any = given
+    given: Any
 
     def message_for(self, actor: object) -> Any:
         """Return the message for the actor that was made."""
@@ -110,8 +110,6 @@ def make(owner: Any, actor: Callable[[], Any], name: str | None, message: Any) -
 
 class Starting(replies.FiberWait):
     """Waits for the `on_started` of an ephemeral actor: what that raises is a failure."""
-
-    __slots__ = ("about",)
 
     def __init__(self, fiber: Fiber, target: Cell, about: Any) -> None:
         super().__init__(fiber, target, replies.START_OF)
@@ -302,121 +300,175 @@ class EphemeralAsk(Fiber):
         return self.node.describe() if self.pending is None else self.pending.describe()
 
 
-@final
-class StartChild(Operation[None, Any]):
-    """Start the ephemeral child of a stream; a start that fails is a failure."""
-
-    __slots__ = ("actor", "ask", "ref")
-
-    def __init__(self, ask: AskEphemeral[Any, Any]) -> None:
-        self.actor: Callable[[], Actor[Any]] = ask.actor
-        self.ask: AskEphemeral[Any, Any] = ask  # what follows
-        self.ref: ActorRef[Any] | None = None  # from when it is made
-
-    @override
-    def describe(self) -> str:
-        return f"spawn {function_name(self.actor)} for one message"
-
-
-def start_child(operation: StartChild, fiber: Fiber) -> Any:
-    """Start the child of a stream: what `StartChild` means."""
-    ask = operation.ask
-    cell = make(fiber.owner, ask.actor, ask.name, ask.message)
-    operation.ref = cell.ref
-    return start(fiber, cell, ask.message, ask.time_limit) if cell.starting else None
+def ask(node: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
+    """Ask an ephemeral actor: what the operation means."""
+    answer = ask_at_once(node, fiber.owner, fiber, fiber.parent)
+    if type(answer) is tuple:
+        return answer[0]  # pyright: ignore[reportUnknownVariableType] - of any type
+    if answer is None or answer is LATER:
+        answer = EphemeralAsk(node, fiber.owner, fiber, fiber.parent)
+        answer.set_out()
+    ask: EphemeralAsk = answer
+    outcome = ask.outcome
+    if outcome is None:
+        ask.performer, ask.on_end = fiber, fiber.resume_as
+        return fiber.wait(ask)
+    if isinstance(outcome, Succeeded):
+        return outcome.value
+    if isinstance(outcome, FailedWith):
+        raise OperationFailed(outcome.error)
+    assert isinstance(outcome, Died)
+    raise outcome.defect
 
 
-class ChildStream(Iterated[Any]):
-    """The items that an ephemeral child yields for one message.
+def ask_at_once(
+    node: AskEphemeral[Any, Any], owner: Any, asker: Fiber | None, parent: Fiber | None
+) -> Any:
+    """Ask an ephemeral actor here and now, if nothing stands in the way.
 
-    The child starts when the first item is asked for. It has stopped when the last item was
-    taken, when an error is raised, and when `aclose` or `async with` is over; leaving the
-    loop by `break` stops it at once, without waiting for its end.
+    The arguments are those of an `EphemeralAsk`.
+
+    Returns:
+        A tuple of the reply alone. If the actor does not end at once, the `EphemeralAsk` that
+        goes on with it; `LATER` if it is others' turn; None if it takes more to start this one.
     """
-
-    def __init__(self, cell: Cell, ask: AskEphemeral[Any, Any], ahead: int, run_as: RunAs) -> None:
-        super().__init__()
-        self._cell = cell  # the parent
-        self._child = StartChild(ask)
-        self._ahead = ahead  # how many items its handler may be ahead
-        self._run_as = run_as  # runs a program as the parent
-        self._items: Any = None
-        self._starting = False
-        self._over = False
-        self._left = False
-
-    @override
-    async def __anext__(self) -> Any:
-        """Wait for the next item.
-
-        Raises:
-            AskFailed: Or what the handler raised, after the items that came before.
-            RuntimeError: If another task is starting the child.
-        """
-        if self._over:
-            raise StopAsyncIteration
-        try:
-            items = self._items
-            if items is None:
-                items = await self._start()
-            return await items.__anext__()
-        except StopAsyncIteration:
-            await self._end("graceful")
+    # Shortcut of `EphemeralAsk.set_out`. Without it, asking 100 children takes 5 times as long.
+    system: System = owner.system
+    kind: Any = node.actor
+    behavior = getattr(kind, "__effactor_behavior__", None)
+    if (
+        behavior is None
+        or not behavior.is_simple
+        or behavior.has_stopped
+        or node.time_limit is not None
+        or node.options is not None
+        or node.name is not None
+        or (asker is not None and asker.deadline is not None)
+        or system.observed
+        or system.traced
+        or system.limits
+        or not system.native
+        or not system.world.inline
+        or len(system.pool) <= RESERVE
+    ):
+        return None
+    message = node.message
+    handler = behavior.coroutine.get(type(message))
+    is_coroutine = handler is not None
+    if handler is None:
+        handler = behavior.plain.get(type(message))
+        if handler is None:
+            return None
+    front: Cell | None = owner if type(owner) is PlainCell else getattr(owner, "front", None)
+    cold_state: Any = None
+    if front is None:  # a run's
+        if system.closing:
+            return None
+    else:
+        cold_state = front.cold_state_made or front.cold_state
+        if cold_state.ended or type(front.mailbox) is Closed:  # as `is_alive`, in fewer calls
+            return None
+    budget = system.budget
+    if not budget and not system.renew():
+        return LATER
+    system.budget = budget - 1 if budget else BUDGET
+    # As `create`, without the cases that cannot occur here.
+    try:
+        actor = kind()
+    except FATAL:
+        raise
+    except BaseException as error:
+        raise OperationFailed(HandlerFailed(owner.full_path, message, error)) from None
+    if front is None:
+        siblings: dict[str, Cell] = {}  # the system keeps no other list of them than `cells`
+        name = system.number(kind.__name__)
+        path = f"/{name}"
+    else:
+        siblings = cold_state.children
+        cold_state.spawned += 1
+        name = f"{kind.__name__}#{cold_state.spawned}"
+        path = f"{front.ref.path}/{name}"
+    siblings[name] = system.cells[path] = cell = PlainCell(system, actor, front, path)
+    # As `enter`.
+    cell.state = RUNNING
+    try:
+        if is_coroutine:
+            work = handler(actor, message)
+            loop = system.loop
+            previous = current_tasks.get(loop)
+            current_tasks[loop] = cell
+            driver = system.pool.pop()
+            try:
+                waited = cell.variables.run(driver.send, (cell, None, work))
+            except BaseException:
+                system.pool.append(system.new_driver())
+                raise
+            finally:
+                if previous is None:
+                    del current_tasks[loop]
+                else:
+                    current_tasks[loop] = previous
+            if waited is not DONE:
+                ask = EphemeralAsk(node, owner, asker, parent, cell)
+                return _wait(ask, cell, waiting(cell, driver, work, message, ask, waited))
+            system.pool.append(driver)
+            answer = system.output
+        else:
+            answer = cell.variables.run(handler, actor, message)
+    except BaseException as error:
+        raised = cell.handler_raised(message, error)
+        if isinstance(raised, FATAL):
             raise
-        except Exception as error:
-            # After what it has raised the child may be ending by itself: its on_stopped must
-            # not be cut short.
-            started = self._items
-            is_left = type(error) is AskTimeout if started is None else started.is_left
-            await self._end("now" if is_left else "graceful")
-            raise
-        except BaseException:  # a cancellation
-            await self._end("now")
-            raise
-
-    async def _start(self) -> Any:
-        if self._starting:
-            raise RuntimeError(
-                "context.stream: the child is still starting; share the stream after its first item"
-            )
-        self._starting = True
-        child = self._child
-        # Interrupted, it leaves the child to `_end`.
-        await self._run_as(self._cell, child)
-        assert child.ref is not None  # or the start had raised
-        bound: Binding = binding_of(child.ref)
-        ask = child.ask
-        self._items = bound.ask_stream(ask.message, ask.time_limit, self._ahead, ask.options)
-        return self._items
-
-    @override
-    async def aclose(self) -> None:
-        """Leave the stream; the child is interrupted at once, and has stopped after this."""
-        await self._end("now")
-
-    async def _end(self, mode: StopManner) -> None:
-        self._over = True
-        if mode == "now" and self._items is not None:
-            self._items.close()
-        child = self._child.ref
-        if child is not None:
-            # A finaliser: a program that is cancelled meanwhile still waits for the child's end.
-            ending: Program[Any] = Join(child)
-            if not self._left:
-                ending = FlatMap(Stop(child, mode), Always(Join(child)))
-            await self._run_as(self._cell, Ensure(Pure(None), ending))
-
-    @override
-    def _forgotten(self) -> None:
-        """Stop the child if it still runs, from any thread."""
-        child = self._child.ref
-        if self._over or self._left or child is None or self._cell.system.loop.is_closed():
-            return
-        self._left = True  # a second time it would cut short how the child ends
-        on_its_thread(self._cell.system, _stop, self._cell, child)
+        ask = EphemeralAsk(node, owner, asker, parent, cell)
+        ask.replied(FAILURE, as_failure(cell, message, raised))
+        return ask
+    if type(answer) not in PLAIN and isinstance(answer, WORK):
+        ask = EphemeralAsk(node, owner, asker, parent, cell)
+        return _go_on(ask, cell, answer)
+    if (
+        cell.mailbox is not None
+        or cell.cold_state_made is not None
+        or cell.state != RUNNING
+        or system.observed
+        or (system.timers.owned and cell in system.timers.owned)
+    ):
+        if cell.state == RUNNING:
+            cell.after_turn()
+        ask = EphemeralAsk(node, owner, asker, parent, cell)
+        ask.replied(SUCCESS, answer)
+        return ask
+    # As `stop_idle` and `forget`.
+    cell.state = STOPPED
+    cell.mailbox = Closed(cell, owner, system.world.clock())
+    del siblings[name], system.cells[path]
+    system.incarnation += 1
+    return (answer,)
 
 
-def _stop(parent: Cell, child: ActorRef[Any]) -> None:
-    cell = parent.system.find(child)
-    if cell is not None:
-        parent.system.stop_cell(cell, "now")
+def _go_on(ask: EphemeralAsk, cell: Cell, work: Any) -> EphemeralAsk:
+    """Finish what a handler returned instead of its reply."""
+    message = ask.node.message
+    try:
+        reply = begin(cell, work, message, ask)
+    except FATAL:
+        raise
+    except BaseException as error:
+        ask.replied(FAILURE, as_failure(cell, message, error))
+        return ask
+    if reply is None:
+        ask.replied(SUCCESS, cell.system.output)
+        return ask
+    return _wait(ask, cell, reply)
+
+
+def _wait(ask: EphemeralAsk, cell: Cell, reply: Any) -> EphemeralAsk:
+    """Let an ephemeral ask wait for the reply."""
+    owner = ask.owner
+    # As for any ask: what a branch waits for is no lasting deadlock.
+    asker = owner if ask.parent is None and isinstance(owner, Cell) else None
+    try:
+        awaiting(cell, reply, ask.node.message, cell.system.ask_timeout, asker)
+    except Deadlock as deadlock:
+        ask.pending = None
+        ask.replied(DEFECT, deadlock)
+    return ask

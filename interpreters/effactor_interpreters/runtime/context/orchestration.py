@@ -5,35 +5,42 @@ Each method creates a program from the usual nodes, such as `Gather`, and runs i
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
 
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef
-from effactor.errors import ActorStopped, BranchesFailed
+from effactor.actors._ref import ActorRef, Binding, StopManner, binding_of
+from effactor.errors import ActorStopped, AskTimeout, BranchesFailed
 from effactor.programs._exits import FailedWith
-from effactor.programs._lifecycle import Lookup
-from effactor.programs._operation import check_options, check_spawn
+from effactor.programs._lifecycle import Join, Lookup, Stop
+from effactor.programs._operation import Operation, check_options, check_spawn
 from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
-from effactor.programs._program import Fail, FlatMap, Lash
+from effactor.programs._program import Always, Fail, FlatMap, Lash, Pure
 from effactor.programs._replies import CREDITS
+from effactor.programs._resources import Ensure
 from effactor.programs._sending import Ask, AskEphemeral
+from effactor.programs._structure import function_name
 from effactor_interpreters.fibers.signals import LATER, AtOnce, OperationFailed
 from effactor_interpreters.fibers.synchronous import answer_of, as_exception
-from effactor_interpreters.runtime.context.ephemeral_ask import ChildStream, messages_for
+from effactor_interpreters.runtime.context.ephemeral_ask import make, messages_for, start
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.replies import ProgramWait, wait_for
-from effactor_interpreters.runtime.scheduling.run import end_of
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import check_here, end_of
 from effactor_interpreters.runtime.scheduling.states import STOPPED, why_stopped
+from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
+    from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
     from effactor.actors._ref import ReplyIterator
     from effactor.programs._program import Program
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
 
 
@@ -41,16 +48,14 @@ if TYPE_CHECKING:
 _CLASS: Final[Any] = type
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Orchestrating:
     """The methods of `self.context` that ask other actors.
 
     `Orchestration` has the full documentation.
     """
 
-    __slots__ = ()
-
-    if TYPE_CHECKING:
-        _cell: Cell
+    _cell: Cell
 
     def ask(
         self,
@@ -139,7 +144,7 @@ class Orchestrating:
         ask = _Asks("stream", timeout, options).one(target, message, name)
         ahead = count("stream", "credits", credits)
         if isinstance(ask, AskEphemeral):
-            return ChildStream(self._cell, ask, ahead, run_as)
+            return ChildStream(self._cell, ask, ahead)
         living = self._cell.system.target("stream", target)
         found: ReplyIterator[Any] = living.ask_stream(message, timeout, ahead, options)
         return found
@@ -296,3 +301,116 @@ async def run_as(cell: Cell, program: Program[Any, Any]) -> Any:
     finally:
         take_back()
     return answer_of(outcome)
+
+
+@final
+class StartChild(Operation[None, Any]):
+    """Start the ephemeral child of a stream; a start that fails is a failure."""
+
+    __slots__ = ("actor", "ask", "ref")
+
+    def __init__(self, ask: AskEphemeral[Any, Any]) -> None:
+        self.actor: Callable[[], Actor[Any]] = ask.actor
+        self.ask: AskEphemeral[Any, Any] = ask  # what follows
+        self.ref: ActorRef[Any] | None = None  # from when it is made
+
+    @override
+    def describe(self) -> str:
+        return f"spawn {function_name(self.actor)} for one message"
+
+
+def start_child(operation: StartChild, fiber: Fiber) -> Any:
+    """Start the child of a stream: what `StartChild` means."""
+    ask = operation.ask
+    cell = make(fiber.owner, ask.actor, ask.name, ask.message)
+    operation.ref = cell.ref
+    return start(fiber, cell, ask.message, ask.time_limit) if cell.starting else None
+
+
+class ChildStream(Iterated[Any]):
+    """The items that an ephemeral child yields for one message.
+
+    The child starts when the first item is asked for. It has stopped when the last item was
+    taken, when an error is raised, and when `aclose` or `async with` is over; leaving the
+    loop by `break` stops it at once, without waiting for its end.
+    """
+
+    def __init__(self, cell: Cell, ask: AskEphemeral[Any, Any], ahead: int) -> None:
+        super().__init__()
+        self._cell = cell  # the parent
+        self._child = StartChild(ask)
+        self._ahead = ahead  # how many items its handler may be ahead
+        self._items: Any = None
+        self._starting = False
+        self._over = False
+        self._left = False
+
+    @override
+    async def __anext__(self) -> Any:
+        """Wait for the next item.
+
+        Raises:
+            AskFailed: Or what the handler raised, after the items that came before.
+            RuntimeError: If another task is starting the child.
+        """
+        if self._over:
+            raise StopAsyncIteration
+        try:
+            items = self._items
+            if items is None:
+                items = await self._start()
+            return await items.__anext__()
+        except StopAsyncIteration:
+            await self._end("graceful")
+            raise
+        except Exception as error:
+            # After what it has raised the child may be ending by itself: its on_stopped must
+            # not be cut short.
+            started = self._items
+            is_left = type(error) is AskTimeout if started is None else started.is_left
+            await self._end("now" if is_left else "graceful")
+            raise
+        except BaseException:  # a cancellation
+            await self._end("now")
+            raise
+
+    async def _start(self) -> Any:
+        if self._starting:
+            raise RuntimeError(
+                "context.stream: the child is still starting; share the stream after its first item"
+            )
+        self._starting = True
+        child = self._child
+        # Interrupted, it leaves the child to `_end`.
+        await run_as(self._cell, child)
+        assert child.ref is not None  # or the start had raised
+        bound: Binding = binding_of(child.ref)
+        ask = child.ask
+        self._items = bound.ask_stream(ask.message, ask.time_limit, self._ahead, ask.options)
+        return self._items
+
+    @override
+    async def aclose(self) -> None:
+        """Leave the stream; the child is interrupted at once, and has stopped after this."""
+        await self._end("now")
+
+    async def _end(self, mode: StopManner) -> None:
+        self._over = True
+        if mode == "now" and self._items is not None:
+            self._items.close()
+        child = self._child.ref
+        if child is not None:
+            # A finaliser: a program that is cancelled meanwhile still waits for the child's end.
+            ending: Program[Any] = Join(child)
+            if not self._left:
+                ending = FlatMap(Stop(child, mode), Always(Join(child)))
+            await run_as(self._cell, Ensure(Pure(None), ending))
+
+    @override
+    def _forgotten(self) -> None:
+        """Stop the child if it still runs, from any thread."""
+        child = self._child.ref
+        if self._over or self._left or child is None or self._cell.system.loop.is_closed():
+            return
+        self._left = True  # a second time it would cut short how the child ends
+        on_its_thread(self._cell.system, self._cell.system.stop_cell, binding_of(child), "now")

@@ -7,15 +7,16 @@ such a handler is one step on the loop's own thread.
 
 from __future__ import annotations
 
+import itertools
 from asyncio import CancelledError, wait
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
-from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
@@ -60,21 +61,21 @@ class Dispatcher:
     def __init__(self, name: str, pool: int | Executor | None) -> None:
         """Keep the pool, or how many threads one may have; None leaves that to Python."""
         self.name: str = name  # as `spawn(dispatcher=...)` calls it
-        self._own = not isinstance(pool, Executor)
-        self._executor: Executor | None = pool if isinstance(pool, Executor) else None
-        self._size: int | None = None if isinstance(pool, Executor) else pool
+        self._pool = pool
+        self._own: Executor | None = None
 
     def executor(self) -> Executor:
         """Return the pool, started when it is first needed."""
-        if self._executor is None:
-            self._executor = ThreadPoolExecutor(self._size, f"effactor-{self.name}")
-        return self._executor
+        if isinstance(self._pool, Executor):
+            return self._pool
+        self._own = self._own or ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
+        return self._own
 
     def end(self) -> None:
         """Let the threads end, if the pool is the system's own."""
-        if self._executor is not None and self._own:
-            self._executor.shutdown(wait=False, cancel_futures=True)
-            self._executor = None
+        if self._own is not None:
+            self._own.shutdown(wait=False, cancel_futures=True)
+            self._own = None
 
     async def run(
         self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
@@ -143,7 +144,7 @@ class Dispatchers:
         self._found: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
         self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
         self.placements: dict[str, Placement] = {}  # of the hosts that are in use
-        self.numbers: Iterator[int] = count(1)  # of the hosts that start
+        self.numbers: Iterator[int] = itertools.count(1)  # of the hosts that start
         self._is_on_host = False
         if pools is None:
             return
@@ -161,11 +162,8 @@ class Dispatchers:
             self.hosts.pop(name, None)
             if isinstance(pool, bool) or not isinstance(pool, int | Executor):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(f"{must}, got {quoted(pool)} for {quoted(name)}")
-            if isinstance(pool, int) and pool < 1:
-                raise ValueError(
-                    f"ActorSystem: dispatchers[{quoted(name)}] must be at least 1, got "
-                    f"{quoted(pool)}"
-                )
+            if isinstance(pool, int):
+                count("ActorSystem", f"dispatchers[{quoted(name)}]", pool)
             self._found[name] = Dispatcher(name, pool)
 
     def run_here(self, hosts: list[str]) -> None:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from collections import deque
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from typing_extensions import override
@@ -189,41 +190,24 @@ def go_on(cell: Cell, message: Continue) -> Generator[Any, Any, Any]:
             system.limit(None)
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Driver:
     """One pooled driver, and what the cell that it serves needs to know."""
 
-    __slots__ = (
-        "cancellations",
-        "close",
-        "guarded",
-        "limited",
-        "message",
-        "must_cancel",
-        "reply",
-        "send",
-        "since",
-        "throw",
-        "unwraps",
-        "waiting",
-    )
-
-    def __init__(self, system: Scheduler) -> None:
-        steps = _drive(system)
-        self.since: float  # when the handler began to wait, on the world's clock; for `dump`
-        self.send: Callable[[Any], Any] = steps.send
-        self.throw: Callable[[BaseException], Any] = steps.throw
-        self.close: Callable[[], None] = steps.close
-        self.send(None)
-        self.reply: Any = None  # of the one coroutine it runs; None for a batch
-        self.message: Any = None  # of that coroutine
-        self.waiting: Any = None  # what the handler waits for: a `Wait` or a future
-        self.must_cancel: bool = False  # whether the next wait must be cancelled at once
-        self.cancellations: int = 0  # of the handler, for `asyncio.timeout`
-        # Whether the handler has asked about them, as `asyncio.timeout` does: then it may end by
-        # itself, whatever it waits for.
-        self.guarded: bool = False
-        self.limited: Any = None  # `Scheduler.limited`, while the handler waits
-        self.unwraps: bool = False  # whether a program that the coroutine returns is to be run
+    send: Callable[[Any], Any]
+    throw: Callable[[BaseException], Any]
+    close: Callable[[], object]
+    since: float = 0.0  # when the handler began to wait, on the world's clock; for `dump`
+    reply: Any = None  # of the one coroutine it runs; None for a batch
+    message: Any = None  # of that coroutine
+    waiting: Any = None  # what the handler waits for: a `Wait` or a future
+    must_cancel: bool = False  # whether the next wait must be cancelled at once
+    cancellations: int = 0  # of the handler, for `asyncio.timeout`
+    # Whether the handler has asked about them, as `asyncio.timeout` does: then it may end by
+    # itself, whatever it waits for.
+    guarded: bool = False
+    limited: Any = None  # `Scheduler.limited`, while the handler waits
+    unwraps: bool = False  # whether a program that the coroutine returns is to be run
 
     def cancel(self, msg: Any = None) -> None:
         """Cancel what the handler waits for, or else its next wait."""
@@ -250,6 +234,13 @@ class Driver:
     def close_handler(self) -> None:
         """End the handler where it waits."""
         self.close()
+
+
+def make_driver(system: Scheduler, /) -> Driver:
+    """Make a driver that waits for its first request."""
+    steps = _drive(system)
+    steps.send(None)
+    return Driver(steps.send, steps.throw, steps.close)
 
 
 def handle(cell: Cell, message: Any, reply: Any) -> None:
@@ -286,14 +277,12 @@ def handle(cell: Cell, message: Any, reply: Any) -> None:
     cell.after_turn()
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Raised(SystemMessage):
     """Lets a driver deal with what a handler has raised."""
 
-    __slots__ = ("_message", "error")
-
-    def __init__(self, error: BaseException, message: Any) -> None:
-        self.error: Final = error
-        self._message: Final = message
+    error: BaseException
+    _message: Any
 
     @property
     @override

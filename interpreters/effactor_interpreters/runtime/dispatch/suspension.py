@@ -3,17 +3,23 @@
 A handler may clean up when it is cancelled, and wait while it does. One that swallows
 its CancelledError looks the same from outside, so it gets some time; after that its
 coroutine is closed where it waits, and may wait no more.
+
+A program waits for an awaitable in a task, which gets the same time after it was cancelled.
 """
 
 from __future__ import annotations
 
-from asyncio import CancelledError
+import asyncio
+import logging
+from asyncio import CancelledError, iscoroutine, isfuture
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.actors._message import PLAIN
-from effactor_interpreters.fibers.signals import FATAL
+from effactor.programs._exits import Interrupted
+from effactor_interpreters.fibers.signals import FATAL, OperationFailed
 from effactor_interpreters.runtime.dispatch.driver import DONE, Driver
 from effactor_interpreters.runtime.dispatch.task_fallback import TaskDriver
 from effactor_interpreters.runtime.lifecycle.termination import close, stopped
@@ -26,6 +32,7 @@ from effactor_interpreters.runtime.messages.replies import (
     Wait,
     handler_ended,
     handler_failed,
+    reject,
     time_limit_of,
 )
 from effactor_interpreters.runtime.messages.system_messages import Continue
@@ -33,8 +40,13 @@ from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.runtime.scheduling.states import RUNNING, STASHED, STOPPED, SUSPENDED
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from effactor.programs._operation import Operation
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Reply
+    from effactor_interpreters.runtime.world import Timer
 
 
 PATIENCE: Final = 10.0
@@ -82,8 +94,7 @@ def _end(cell: Cell, driver: Driver | TaskDriver) -> None:
         cell.system.log.error(text, cell.full_path, " in a thread", PATIENCE, why, waits)
         return
     cell.system.log.error(text, cell.full_path, "", PATIENCE, why, "the handler is closed")
-    with suppress(Exception):  # it may raise anything, or insist on waiting
-        close_handler(cell, driver, why)
+    close_handler(cell, driver, why)
     cold_state.envelope = None
     if type(driver) is TaskDriver:
         return  # its task ends the turn
@@ -247,9 +258,7 @@ def _handler_raised(cell: Cell, message: Any, reply: Reply, error: BaseException
     if type(message) is MessageEnvelope:
         message = message.message
     if isinstance(error, FATAL) and not isinstance(error, GeneratorExit):
-        if not reply.done():
-            why = f"{cell.full_path} stopped because of {quoted(error)}"
-            reply.set_exception(RuntimeError(why))
+        reject(reply, RuntimeError(f"{cell.full_path} stopped because of {quoted(error)}"))
         cell.crashed(error)
         raise error
     if cell.killed is not None and isinstance(error, CancelledError):
@@ -262,3 +271,73 @@ def _handler_raised(cell: Cell, message: Any, reply: Reply, error: BaseException
         handler_failed(reply, raised)
     elif not is_declared(message, raised):
         cell.system.world.failed(cell, message, raised)
+
+
+_LOG = logging.getLogger("effactor.program")
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Calling:
+    """What a fiber waits for while an awaitable runs in a task."""
+
+    _fiber: Fiber
+    _operation: Operation[Any, Any]
+    task: asyncio.Future[Any]
+    withdrawn: bool = False
+    _patience: Timer | None = None
+
+    def withdraw(self) -> bool:
+        """Cancel the task; the fiber goes on when it has ended, or shows that it will not."""
+        if not self.withdrawn:
+            self.withdrawn = True
+            what = f"time limit of a cancelled {self.describe()}"
+            self._patience = self._fiber.owner.call_later(PATIENCE, self._give_up, what)
+            self.task.cancel()
+        return False
+
+    def ended(self, task: asyncio.Future[Any]) -> None:
+        """Let the fiber go on as the task has ended."""
+        fiber = self._fiber
+        if self._patience is not None:
+            self._patience.cancel()
+        if fiber.pending is not self:
+            return
+        if task.cancelled() and self.withdrawn:
+            fiber.resume_as(Interrupted())
+        elif task.cancelled():
+            fiber.resume_died(CancelledError())
+        elif isinstance(error := task.exception(), OperationFailed):
+            fiber.resume_failed(error.error)
+        elif error is not None:
+            fiber.resume_died(error)
+        else:
+            fiber.resume(task.result())
+
+    def _give_up(self) -> None:
+        text = "%s of %s still runs %g s after it was cancelled; the program continues without it"
+        _LOG.error(text, self.describe(), self._fiber.owner.full_path, PATIENCE)
+        self.task.cancel()
+        self._fiber.resume_as(Interrupted())
+
+    def describe(self) -> str:
+        """Say what is waited for."""
+        return self._operation.describe()
+
+
+def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[Any, Any]) -> Any:
+    """Resume a fiber with the result of an awaitable; the *operation* waits for it."""
+    if isfuture(awaitable):  # which needs no task
+        task: asyncio.Future[Any] = awaitable
+    else:
+        # `create_task` wants a coroutine; any awaitable will do for us. A coroutine itself
+        # would be left unawaited by one that is cancelled before it begins.
+        work = awaitable if iscoroutine(awaitable) else _await(awaitable)
+        task = fiber.owner.system.loop.create_task(work)
+    calling = Calling(fiber, operation, task)
+    task.add_done_callback(calling.ended)
+    return fiber.wait(calling)
+
+
+async def _await(awaitable: Awaitable[Any]) -> Any:
+    return await awaitable

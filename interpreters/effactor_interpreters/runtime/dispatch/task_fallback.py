@@ -6,7 +6,10 @@ It is much slower, and is the insurance against a Python that changes asyncio's 
 from __future__ import annotations
 
 from asyncio import CancelledError
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import dataclass
+from functools import partial
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from effactor_interpreters.runtime.dispatch.driver import batch
 from effactor_interpreters.runtime.messages.replies import Wait, settle
@@ -18,27 +21,26 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.messages.replies import Waiter
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class TaskDriver:
     """Stands in for the driver of a cell while a real task runs its turn.
 
     The task counts its own cancellations, so the cell need not.
     """
 
-    __slots__ = ("begun", "limited", "task", "turn", "waiting")
+    guarded: ClassVar[bool] = False
+    must_cancel: ClassVar[bool] = False
+    reply: ClassVar[None] = None
+    message: ClassVar[None] = None
 
-    guarded: Final = False
-    must_cancel: Final = False
-    reply: Final = None
-    message: Final = None
-
-    def __init__(self, turn: Any) -> None:
-        self.turn: Any = turn
-        self.task: asyncio.Task[None] | None = None
-        self.waiting: Any = None  # what the handler waits for, if it is a `Wait`
-        self.begun: bool = False
-        self.limited: Any = None  # as that of a `Driver`
+    turn: Any
+    task: asyncio.Task[None] | None = None
+    waiting: Any = None  # what the handler waits for, if it is a `Wait`
+    begun: bool = False
+    limited: Any = None  # as that of a `Driver`
 
     def cancel(self, msg: Any = None) -> None:
         """Cancel the operation that the handler waits for, if the turn has started."""
@@ -77,18 +79,6 @@ class TaskDriver:
             self.close()
 
 
-class _FutureWaiter:
-    """Takes the place of the cell that a `Wait` resumes, and settles a future."""
-
-    __slots__ = ("future",)
-
-    def __init__(self, future: asyncio.Future[None]) -> None:
-        self.future = future
-
-    def resume(self) -> None:
-        settle(self.future)
-
-
 @coroutine
 def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, Any, None]:
     """Run a turn whose waits a real task understands."""
@@ -116,7 +106,7 @@ def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, A
             if isinstance(waited, Wait):
                 driver.waiting = waited
                 future: asyncio.Future[None] = cell.system.loop.create_future()
-                waited.cell = _FutureWaiter(future)
+                waited.cell = cast("Waiter", SimpleNamespace(resume=partial(settle, future)))
                 if not waited.finished:
                     yield from future
             else:

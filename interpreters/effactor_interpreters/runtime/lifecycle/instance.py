@@ -4,6 +4,10 @@ All of it runs in the driver of the actor's cell.
 
 An actor whose restart failed waits for its next message (`Unstarted`), and tries again then. So a
 database that is away for a moment costs the messages of that moment, and not the actor.
+
+`revive` starts an actor again that a simulated power cut has ended, under its old ref. That is no
+restart by a supervisor: there is no strategy, no hook of the old instance runs, and the children
+are gone too.
 """
 
 from __future__ import annotations
@@ -17,6 +21,8 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
+from effactor.actors._ref import forget_methods
+from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import OneForOneStrategy
 from effactor.events import Restarted, SpawnFailed
 from effactor.programs._sending import stash
@@ -28,16 +34,16 @@ from effactor_interpreters.runtime.messages.dead_letters import UNSTARTED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
 from effactor_interpreters.runtime.messages.outcomes import as_raised, is_fatal
 from effactor_interpreters.runtime.messages.system_messages import Restart, StopRequest
-from effactor_interpreters.runtime.middleware import chain
 from effactor_interpreters.runtime.scheduling.states import STOPPED, instance_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
+    from effactor.actors._envelope import Middleware
     from effactor.actors._ref import StopManner
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.actors.configured import Host
     from effactor_interpreters.runtime.messages.system_messages import EndWork
+    from effactor_interpreters.runtime.virtual.activation import Activation
 
 
 DEFAULT_STRATEGY = OneForOneStrategy()
@@ -56,7 +62,18 @@ def _last_hook(cell: Cell, name: str, *args: Any) -> Generator[Any, Any, None]:
         cell.system.log.exception("%s of %s %s", name, cell.full_path, how)
 
 
-def host_of(cell: Cell) -> Host | None:
+def _middlewares(cell: Cell) -> tuple[Middleware, ...]:
+    return () if cell.configuration is None else cell.configuration.middlewares
+
+
+def restore(cell: Cell) -> Generator[Any, Any, None]:
+    """Give a persistent actor its stored state."""
+    configuration = cell.configuration
+    if configuration is not None and configuration.persistence is not None:
+        yield from cell.finish(configuration.persistence.restore())
+
+
+def host_of(cell: Cell) -> Activation | None:
     """Return what starts a virtual actor and takes the messages that it leaves; else None."""
     configuration = cell.configuration
     return None if configuration is None else configuration.host
@@ -73,8 +90,10 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
             yield from cell.finish(inbox.connect())
         if cell.leads is not None:
             yield from cell.leads.begin()
-        yield from chain.restore(cell)
-        yield from chain.started(cell)
+        yield from restore(cell)
+        for middleware in _middlewares(cell):
+            yield from cell.finish(middleware.on_started(cell.ref))
+            cell.cold_state.begun += 1
         yield from cell.finish(cell.actor.on_started())
     except BaseException as error:
         if is_fatal(cell, error):
@@ -91,11 +110,6 @@ def start(cell: Cell, _start: object) -> Generator[Any, Any, None]:
             raise as_raised(cell, replies.START_OF, error) from error
         raise
     cell.ready_for_mail()
-
-
-def stop(cell: Cell, request: StopRequest) -> Generator[Any, Any, None]:
-    """Stop as somebody has asked."""
-    return terminate(cell, request.reason, request.mode)
 
 
 def end_work(cell: Cell, request: EndWork) -> Generator[Any, Any, None]:
@@ -119,14 +133,21 @@ def terminate(
     has run it already when it was to be replaced.
     """
     cold_state = cell.cold_state
-    recovery = cold_state.recovery_made
-    cleanup = cleanup and not cold_state.starting and (recovery is None or not recovery.over)
+    cleanup = cleanup and not cold_state.starting and not cold_state.instance_over
     termination.close(cell, reason)
     if cell.leads is not None:
         yield from cell.leads.end(mode, reason)
     yield from stop_children(cell, mode)
     cold_state.in_last_hooks = True
-    yield from chain.stopped(cell)
+    begun, cold_state.begun = cold_state.begun, 0  # once, whatever happens meanwhile
+    for middleware in _middlewares(cell)[:begun]:
+        try:
+            yield from cell.finish(middleware.on_stopped(cell.ref))
+        except BaseException as error:
+            if is_fatal(cell, error):
+                raise
+            kind = type(middleware).__name__
+            cell.system.log.exception("%s.on_stopped failed for %s", kind, cell.full_path)
     if cleanup and cell.behavior.has_stopped:
         yield from _last_hook(cell, "on_stopped")
     host = host_of(cell)
@@ -191,20 +212,20 @@ def restart(
 
 def _end_instance(cell: Cell, error: BaseException, message: Any) -> Generator[Any, Any, None]:
     """Let the old instance end: its timers, its children, itself."""
-    recovery = cell.cold_state.recovery
+    cold_state = cell.cold_state
     if cell.leads is not None:
         yield from cell.leads.rest()
         cell.leads.retire()
     cell.system.timers.end(cell)
     cell.cold_state.in_last_hooks = True
-    if not recovery.over:
+    if not cold_state.instance_over:
         put_back(cell)  # what it has stashed goes back into the mailbox
         yield from _last_hook(cell, "on_pre_restart", error, message)
     keeps = cell.actor.keep_children
     if not keeps:
         yield from stop_children(cell, "now")
-    if not recovery.over:
-        recovery.over = True
+    if not cold_state.instance_over:
+        cold_state.instance_over = True
         if cell.behavior.has_stopped:
             yield from _last_hook(cell, "on_stopped")
     if cell.children and not keeps:
@@ -215,34 +236,35 @@ def _end_instance(cell: Cell, error: BaseException, message: Any) -> Generator[A
 
 def _back_off(cell: Cell, delay: float) -> Generator[Any, Any, None]:
     """Wait before a restart; any stop ends it."""
-    recovery = cell.cold_state.recovery
+    cold_state = cell.cold_state
     parent = cell.parent
-    if recovery.leaving or cell.system.closing or (parent is not None and not parent.is_alive):
+    if cold_state.leaving or cell.system.closing or (parent is not None and not parent.is_alive):
         return
     wait = replies.Wait(None, f"the end of its back-off, {delay:g} s")
     wait.timer = cell.system.world.call_later(
         delay, partial(termination.end_back_off, cell), "back-off"
     )
-    recovery.backoff = wait
+    cold_state.backoff = wait
     try:
         yield from replies.wait_for(wait)
     except CancelledError:
         if cell.killed is None:
             raise
     finally:
-        recovery.backoff = None
+        cold_state.backoff = None
         wait.timer.cancel()
 
 
 def _begin_instance(cell: Cell, error: BaseException) -> Generator[Any, Any, BaseException | None]:
     """Make the new instance and run its hooks; say what went wrong, if anything did."""
-    recovery = cell.cold_state.recovery
-    recovery.instance += 1
-    recovery.of_children = None  # the new instance is a new supervisor
+    cold_state = cell.cold_state
+    cold_state.instance += 1
+    cold_state.restarts_of_children = None  # the new instance is a new supervisor
     try:
-        yield from chain.restarts(cell, error)
-        cell.replace_actor()
-        yield from chain.restore(cell)
+        for middleware in _middlewares(cell):
+            yield from cell.finish(middleware.on_restart(cell.ref, error))
+        cell.adopt(cell.system.make(cold_state.factory or type(cell.actor)))
+        yield from restore(cell)
         if cell.leads is not None:
             yield from cell.leads.begin()
         yield from cell.finish(cell.actor.on_restart(error))
@@ -251,23 +273,13 @@ def _begin_instance(cell: Cell, error: BaseException) -> Generator[Any, Any, Bas
         if is_fatal(cell, failure):
             raise
         return as_raised(cell, replies.START_OF, failure)
-    recovery.over = False
-    recovery.failed_starts = 0
+    cold_state.instance_over = False
+    cold_state.failed_starts = 0
     put_back(cell)  # the message for which it has started
     cell.system.world.restarted(cell, error)
     if cell.system.observed:
         cell.system.events.emit(Restarted(cell.ref.path, cell.clock(), error))
     return None
-
-
-def stop_is_coming(cell: Cell) -> None:
-    """Record that the actor will stop gracefully. Then no restart is delayed any more.
-
-    The code that sends the stop calls this, because an actor in a back-off does not read its
-    mailbox.
-    """
-    cell.cold_state.recovery.leaving = True
-    termination.end_back_off(cell)
 
 
 def crash(cell: Cell) -> list[Any]:
@@ -312,7 +324,7 @@ class Unstarted(Actor[Any]):
         """Set the message aside, and begin a new instance, which gets it first."""
         cell: Any = self._cell
         delay = max(0.0, self._again_at - cell.clock())
-        cell.fail_soon(Restart(self._error, instance_of(cell), delay, "wait"))
+        cell.fail_soon(Restart(self._error, None, instance_of(cell), delay, "wait"))
         return stash()
 
     @override
@@ -331,9 +343,8 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Generator[Any, Any, None
     cold_state = cell.cold_state
     if cold_state.factory is None:
         cold_state.factory = type(cell.actor)
-    recovery = cold_state.recovery
-    delay = min(_LONGEST, _FIRST * 2 ** min(recovery.failed_starts, 10))
-    recovery.failed_starts += 1
+    delay = min(_LONGEST, _FIRST * 2 ** min(cold_state.failed_starts, 10))
+    cold_state.failed_starts += 1
     stand_in: Any = Unstarted(error, cell.clock() + delay)
     stand_in.keep_children = keeps
     cell.adopt(stand_in)
@@ -343,5 +354,48 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Generator[Any, Any, None
         if reply is None:
             reason = f"failed to start: {quoted(error)}"
             cell.system.dead_letter(about, cell.full_path, reason, UNSTARTED)
-        elif not reply.done():
+        else:
             replies.handler_failed(reply, as_raised(cell, about, error))
+
+
+class Bystanders:
+    """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
+
+    def __init__(self, cell: Cell) -> None:
+        cold_state = cell.cold_state
+        self._joiners, cold_state.joiners = cold_state.joiners, []
+        self._notices, cold_state.watchers = cold_state.watchers, {}
+
+    def give(self, cell: Cell) -> None:
+        """Let them wait for *cell*."""
+        if self._joiners:
+            cell.cold_state.joiners = self._joiners
+        for watcher, notice in self._notices.items():
+            cell.cold_state.watchers[watcher], notice.watched = notice, cell
+
+
+def can_revive(cell: Cell) -> bool:
+    """Tell whether an actor, which may have stopped, is one that may come back by itself.
+
+    Parts of a pool or router and ephemeral children cannot come back. An actor cannot come back
+    either if the actor that would start it has stopped. A virtual one does with its next message.
+    """
+    if cell.front is not cell or cell.system.closing or cell.cold_state.ephemeral:
+        return False
+    return cell.parent is None or cell.parent.is_alive
+
+
+def revive(cell: Cell) -> Cell:
+    """Restart a crashed actor, if its name is still free.
+
+    Its ref means the new cell from now on. That one's `on_started` has yet to run, if it has one.
+    """
+    configuration = cell.configuration
+    factory = cell.cold_state.factory or type(cell.actor)
+    props = DEFAULT if configuration is None else configuration.props
+    ref = cell.ref
+    made = cell.system.create(cell.parent, factory, ref.name, props)
+    made.ref = ref
+    ref._binding = made  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    forget_methods(ref)
+    return made

@@ -43,8 +43,6 @@ if TYPE_CHECKING:
 class Restarts:
     """The times of the restarts that count together towards the limit of a strategy."""
 
-    __slots__ = ("_began", "_schedule", "_state", "_times")
-
     def __init__(self) -> None:
         self._times: deque[float] = deque()
         self._began: float = 0.0
@@ -124,33 +122,30 @@ def supervise(cell: Cell, error: BaseException, message: Any) -> Generator[Any, 
         return
     while cell.is_alive:  # else it stops anyway, as the next thing that it does
         try:
-            verdict = _judge(cell, error, message)
+            directive, siblings, delay, if_it_fails, reason = _judge(cell, error, message)
         except FATAL:
             raise
         except BaseException as wrong:  # the strategy is the user's code
             cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
-            yield from instance.terminate(
-                cell, f"its supervisor strategy failed: {quoted(wrong)}", "now"
-            )
+            reason = f"its supervisor strategy failed: {quoted(wrong)}"
+            yield from instance.terminate(cell, reason, "now")
             return
-        directive = verdict.directive
         if directive is Directive.RESUME:
             return
         if directive is Directive.ESCALATE:
             yield from _escalate(cell, error)
             return
         if directive is Directive.STOP:
-            for sibling in verdict.siblings:
-                why = f"stopped with {cell.full_path}, which was {verdict.reason}"
+            for sibling in siblings:
+                why = f"stopped with {cell.full_path}, which was {reason}"
                 request = StopRequest("current", cell.full_path, why)
                 cell.system.world.deliver(sibling, request, urgent=True)
-            yield from instance.terminate(cell, verdict.reason, "now")
+            yield from instance.terminate(cell, reason, "now")
             return
-        for sibling in verdict.siblings:
+        for sibling in siblings:
             if not sibling.starting:  # else it has no instance yet to replace
-                number = instance_of(sibling)
-                sibling.fail_soon(Restart(error, number, verdict.delay, verdict.if_it_fails))
-        failure = yield from _restart(cell, error, message, verdict.delay, verdict.if_it_fails)
+                sibling.fail_soon(Restart(error, None, instance_of(sibling), delay, if_it_fails))
+        failure = yield from _restart(cell, error, message, delay, if_it_fails)
         if failure is None:
             return
         error, message = failure, None
@@ -186,13 +181,11 @@ def _restart(
 def _escalate(cell: Cell, error: BaseException) -> Generator[Any, Any, None]:
     """Stop the cell; then its parent has failed, unless that is another instance by then."""
     parent = cell.parent
-    failure = None
+    failure = Failure(error, None, instance_of(parent or cell))
     if parent is None:
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
-    else:
-        failure = Failure(error, None, instance_of(parent))
     yield from instance.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
-    if parent is not None and failure is not None:
+    if parent is not None:
         parent.fail_soon(failure)
 
 
@@ -200,7 +193,7 @@ def _judge(cell: Cell, error: BaseException, message: Any) -> _Verdict:
     """Ask the supervisor's strategy, and count the restart if it is one."""
     strategy = _strategy(cell, message)
     directive = strategy.decide(error)
-    if directive is Directive.RESUME and cell.cold_state.recovery.over:
+    if directive is Directive.RESUME and cell.cold_state.instance_over:
         directive = Directive.RESTART  # a restart has failed: there is nothing to resume
     if directive is Directive.RESUME or directive is Directive.ESCALATE:
         return _Verdict(directive, [])
@@ -255,16 +248,13 @@ def names_error(cell: Cell, message: Any, error: BaseException) -> bool:
 def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
     """Return the restarts that count together with the one that is to come."""
     if not strategy.shares_limit or _is_alone(cell):
-        recovery = cell.cold_state.recovery
-        if recovery.own is None:
-            recovery.own = Restarts()
-        return recovery.own
+        cell.cold_state.restarts = cell.cold_state.restarts or Restarts()
+        return cell.cold_state.restarts
     if cell.parent is None:
         return cell.system.restarts
-    recovery = cell.parent.cold_state.recovery
-    if recovery.of_children is None:
-        recovery.of_children = Restarts()
-    return recovery.of_children
+    cold_state = cell.parent.cold_state
+    cold_state.restarts_of_children = cold_state.restarts_of_children or Restarts()
+    return cold_state.restarts_of_children
 
 
 def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:

@@ -1,4 +1,4 @@
-"""The end of an actor: close its mailbox, remove it, and tell those who wait or watch.
+"""The end of an actor: its stop policy, closing its mailbox, telling those who wait or watch.
 
 When one actor watches another, both keep the watch: the watched one knows whom to tell, the watcher
 what it still wants to hear. What is sent is a system message, which becomes `Terminated` only if
@@ -9,23 +9,35 @@ from __future__ import annotations
 
 from asyncio import Task
 from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, final
 
 from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._message import Terminated
+from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor.errors import Deadlock
 from effactor.events import Stopped
 from effactor.programs._lifecycle import Unwatch, Watch
 from effactor_interpreters.runtime.mailbox.open_mailbox import take, take_messages
-from effactor_interpreters.runtime.messages.addresses import known_cell
 from effactor_interpreters.runtime.messages.replies import Callback, settle
-from effactor_interpreters.runtime.messages.system_messages import EndWork, SystemMessage
+from effactor_interpreters.runtime.messages.system_messages import (
+    EndWork,
+    StopRequest,
+    SystemMessage,
+)
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.run import actor_of
-from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, Closed, asked_to_stop
+from effactor_interpreters.runtime.scheduling.scheduler import acting, actor_of
+from effactor_interpreters.runtime.scheduling.states import (
+    IDLE,
+    STOPPED,
+    Closed,
+    asked_to_stop,
+    is_busy,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -34,25 +46,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Reply
-    from effactor_interpreters.runtime.messages.system_messages import StopRequest
-
-
-class Watches:
-    """The part of a cell that is about death watch; made for the first watch."""
-
-    __slots__ = ("by", "of")
-
-    def __init__(self) -> None:
-        # Who watches the actor, and the notice to send when it stops.
-        self.by: dict[Cell, DeathNotice] = {}
-        # What the actor itself watches, and the notice that is to come.
-        self.of: dict[ActorRef[Any], DeathNotice] = {}
+    from effactor_interpreters.runtime.world import Timer
 
 
 class DeathNotice(SystemMessage):
     """Tells a watcher that an actor has stopped, unless it has taken its watch back."""
-
-    __slots__ = ("key", "reason", "ref", "watched", "watcher")
 
     def __init__(self, watcher: Cell, ref: ActorRef[Any], watched: Cell | None) -> None:
         self.watcher: Cell = watcher
@@ -74,8 +72,7 @@ class DeathNotice(SystemMessage):
     @property
     def is_wanted(self) -> bool:
         """Whether the watcher still runs and watches."""
-        watches = _made(self.watcher)
-        return watches is not None and watches.of.get(self.key) is self
+        return self.watcher.cold_state.watching.get(self.key) is self
 
     @override
     def __repr__(self) -> str:
@@ -85,27 +82,14 @@ class DeathNotice(SystemMessage):
 def tell_watcher(cell: Cell, notice: DeathNotice) -> Generator[Any, Any, None]:
     """Tell a watcher that an actor has stopped, if it still wants to know."""
     if notice.is_wanted:
-        del watches_of(cell).of[notice.key]
+        del cell.cold_state.watching[notice.key]
         cell.put_first(notice.about)  # a message like any other from here on
     yield from ()
 
 
-def _made(cell: Cell) -> Watches | None:
-    cold_state = cell.cold_state_made
-    return None if cold_state is None else cold_state.watches
-
-
-def watches_of(cell: Cell) -> Watches:
-    """Return the watches of a cell; made when first asked for."""
-    cold_state = cell.cold_state
-    if cold_state.watches is None:
-        cold_state.watches = Watches()
-    return cold_state.watches
-
-
 def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
     """Let an actor watch another; a second time changes nothing."""
-    watched = known_cell(cell.system, ref)
+    watched = cell.system.known_cell(ref)
     if watched is cell:
         raise ValueError(
             f"{where}: {cell.full_path} cannot watch itself, because a stopped actor receives no "
@@ -120,10 +104,8 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
     if not cell.is_alive:
         return  # nothing reaches it any more
     notice = DeathNotice(cell, ref, watched)
-    own = watches_of(cell)
-    if notice.key in own.of:
+    if cell.cold_state.watching.setdefault(notice.key, notice) is not notice:
         return
-    own.of[notice.key] = notice
     if watched is None:
         notice.reason = cell.system.nobody(ref, None).reason
         cell.system.world.deliver(cell, notice)
@@ -131,39 +113,24 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
         cell.system.world.found_closed(watched)
         _send(notice, watched)
     else:
-        watches_of(watched).by[cell] = notice
+        watched.cold_state.watchers[cell] = notice
 
 
 def unwatch(cell: Cell, ref: ActorRef[Any]) -> None:
     """Let an actor watch another no more, and drop a `Terminated` that is under way."""
-    watches = _made(cell)
-    if watches is None:
-        return
-    watched = known_cell(cell.system, ref)
-    notice = watches.of.get(ref if watched is None else watched.ref)
+    watching, watched = cell.cold_state.watching, cell.system.known_cell(ref)
+    notice = watching.get(ref if watched is None else watched.ref)
     if notice is None:
         # A ref made from a path names another actor, or none, once this one has stopped.
-        notice = next((n for n in watches.of.values() if ref in {n.key, n.ref}), None)
+        notice = next((n for n in watching.values() if ref in {n.key, n.ref}), None)
     if notice is not None:
         _forget(notice)
 
 
 def _forget(notice: DeathNotice) -> None:
-    del watches_of(notice.watcher).of[notice.key]
+    del notice.watcher.cold_state.watching[notice.key]
     if notice.watched is not None:
-        watches_of(notice.watched).by.pop(notice.watcher, None)
-
-
-def notify_watchers(cell: Cell) -> None:
-    """Notify the watchers of an actor that has stopped, and end its own watches."""
-    watches = _made(cell)
-    if watches is None:
-        return
-    for notice in list(watches.of.values()):
-        _forget(notice)
-    notices, watches.by = watches.by, {}
-    for notice in notices.values():
-        _send(notice, cell)
+        notice.watched.cold_state.watchers.pop(notice.watcher, None)
 
 
 def _send(notice: DeathNotice, watched: Cell) -> None:
@@ -240,7 +207,6 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
             _hurry(cell, request)
         return
     cold_state = cell.cold_state
-    recovery = cold_state.recovery_made
     cold_state.ended = request.reason
     goes_on = type(request) is EndWork
     leftovers = take_messages(cell) if goes_on else take(cell) + _emptied(mailbox)
@@ -254,7 +220,7 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
         cold_state.ended = ""
     if cell.state == IDLE:
         cell.enqueue()
-    elif recovery is not None and recovery.backoff is not None:
+    elif cold_state.backoff is not None:
         end_back_off(cell)
     elif request.mode == "now" and (cell.system.out_of_time or not cold_state.in_last_hooks):
         cold_state.killed = cold_state.killed or f"was stopped ({request.reason})"
@@ -263,9 +229,8 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
 
 def end_back_off(cell: Cell) -> None:
     """Let an actor that waits before a restart wait no longer."""
-    recovery = None if cell.cold_state_made is None else cell.cold_state_made.recovery_made
-    if recovery is not None:
-        settle(recovery.backoff)
+    if cell.cold_state_made is not None:
+        settle(cell.cold_state_made.backoff)
 
 
 def _hurry(cell: Cell, request: StopRequest) -> None:
@@ -288,8 +253,8 @@ def close(cell: Cell, reason: str) -> None:
     mailbox = cell.mailbox
     cell.mailbox = Closed(cell, reason, cell.system.world.clock())
     cell.system.timers.end(cell)
-    if cold_state is not None and cold_state.configuration is not None:
-        cold_state.configuration.end()
+    if (configuration := cell.configuration) is not None and configuration.policy is not None:
+        configuration.policy.end()
     for item in take(cell) + _emptied(mailbox):
         cell.refuse(item)
 
@@ -321,12 +286,16 @@ def stopped(cell: Cell) -> None:
 
 
 def tell_of_end(cell: Cell) -> None:
-    """Notify those who wait for the end of an actor, or watch it."""
+    """Notify those who wait for the end of an actor, or watch it; end its own watches."""
     cold_state = cell.cold_state
     joiners, cold_state.joiners = cold_state.joiners, []
     for joiner in joiners:
         settle(joiner)
-    notify_watchers(cell)
+    for notice in list(cold_state.watching.values()):
+        _forget(notice)
+    notices, cold_state.watchers = cold_state.watchers, {}
+    for notice in notices.values():
+        _send(notice, cell)
 
 
 def when_stopped(cell: Cell, reply: Reply) -> None:
@@ -361,3 +330,93 @@ def joins_itself(cell: Cell) -> Deadlock:
     """Make the error of a handler that waits for the end of its own actor."""
     path = cell.full_path
     return Deadlock((f"{path} waits for the end of {path}, itself",), cycle=False)
+
+
+def stop_by_policy(cell: Cell, why: str) -> None:
+    """Stop an actor, because its own policy says so."""
+    front = cell.front
+    if front.is_alive:
+        request_stop(front, StopRequest("current", "", f"its stop policy: {why}"))
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Policy:
+    """Decides after every message whether the actor goes on.
+
+    For `AfterIdle`, one timer serves many messages: if it fires too early, it is set for the rest.
+    """
+
+    _declared: Any  # what `stop_policy()` has returned
+    _cell: Any = None
+    _since: float = 0.0  # the end of the latest message
+    _timer: Timer | None = None
+
+    recurs: ClassVar[bool] = True  # for the simulator: its timer never ends by itself
+
+    def begin(self, cell: Cell) -> None:
+        """Learn that the actor may receive messages from now on."""
+        if isinstance(self._declared, AfterIdle):
+            with acting(cell):
+                self._cell, self._since = cell, cell.clock()
+                if self._timer is None:
+                    self._set(self._declared.seconds)
+
+    def ends_with(self, message: Any) -> bool:
+        """Tell whether the actor stops when it has handled this message."""
+        with suppress(Exception):  # of the comparison: `handled` tells
+            if isinstance(self._declared, AfterMessage):
+                return bool(message == self._declared.message)
+        return self._declared is StopMode.ONE_TIME
+
+    def handled(self, cell: Cell, message: Any) -> None:
+        """Learn that *cell*, the actor's own, has handled a message, well or not."""
+        if isinstance(self._declared, AfterIdle):
+            self._since = cell.clock()
+        elif self._declared is StopMode.ONE_TIME:
+            stop_by_policy(cell, "one message")
+        else:
+            last = self._declared.message
+            try:
+                if message == last:
+                    stop_by_policy(cell, f"after {quoted(message)}")
+            except Exception:  # a comparison is the user's code, and no handler
+                text = "%s: cannot compare %s with the message of its stop policy, %s"
+                cell.system.log.exception(text, cell.full_path, quoted(message), quoted(last))
+
+    def _set(self, seconds: float) -> None:
+        what = f"idle time of {self._cell.ref.path}"
+        self._timer = self._cell.system.world.call_later(seconds, self._fired, what)
+
+    def _fired(self) -> None:
+        cell, seconds, self._timer = self._cell, self._declared.seconds, None
+        if cell.state == STOPPED or not cell.is_alive:
+            return
+        with acting(cell):
+            idle = 0.0 if is_busy(cell) else cell.clock() - self._since
+            # Clocks count in floats: what is left of a second may be a few ulps.
+            if seconds - idle > _INSTANT:
+                self._set(seconds - idle)
+            else:
+                stop_by_policy(cell, f"idle for {seconds:g} s")
+
+    def end(self) -> None:
+        """Learn that the actor stops."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+
+
+def policy_of(cell: Cell, declared: Any) -> Policy | None:
+    """Return what a class's `stop_policy()` means, if it returned *declared*; None for `NEVER`."""
+    if declared is StopMode.NEVER:
+        return None
+    if declared is StopMode.ONE_TIME or isinstance(declared, AfterMessage | AfterIdle):
+        return Policy(declared)
+    raise TypeError(
+        f"{type(cell.actor).__name__}.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME, "
+        f"AfterMessage(message) or AfterIdle(seconds), got {quoted(declared)}"
+    )
+
+
+_INSTANT = 1e-9

@@ -7,7 +7,8 @@ write. The queue adds what must hold for every inbox. Things wait in these place
   everything waits here.
 * `inbox`: users' messages.
 * `blocked`: messages whose senders wait for room, in the order in which they came.
-* `_behind`: system messages that wait for the messages before them: see `barriers.py`.
+* `_behind`: system messages that wait for the messages before them, in whatever order those
+  are taken.
 * `_ending`: a graceful stop. It is taken when the inbox is empty. Later messages are refused, or
   kept in `_late` for the next incarnation of a virtual actor.
 
@@ -29,14 +30,15 @@ from __future__ import annotations
 
 from asyncio import isfuture
 from collections import deque
+from dataclasses import dataclass
 from functools import partial
+from itertools import takewhile
 from threading import Lock, RLock, get_ident
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.actors._mailboxes import FifoInbox, Full, Inbox
 from effactor.errors import MailboxFull, MessageDropped
-from effactor_interpreters.runtime.mailbox.barriers import Barriers
 from effactor_interpreters.runtime.messages.dead_letters import (
     Refusal,
     arrived,
@@ -48,6 +50,7 @@ from effactor_interpreters.runtime.messages.envelope import (
     MessageEnvelope,
     Question,
     envelope_of,
+    in_envelope,
     item_of,
     opened,
 )
@@ -59,7 +62,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from contextlib import AbstractContextManager
 
-    from effactor.actors._envelope import MessageKind, SendOptions
+    from effactor.actors._envelope import SendOptions
     from effactor.actors._mailboxes import Queued
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration, ConfiguredCell
@@ -69,29 +72,22 @@ _REST: Final = 0.1
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
+class _Barrier:
+    """A system message that is due when the messages before it have left the inbox."""
+
+    item: Any
+    left: int  # how many of those are still there
+    # The messages that came after it, by identity: a user's need not be hashable.
+    later: dict[int, Any]
+
+
+@final
 class MessageQueue:
     """The mailbox of a configured cell: system messages, and an inbox for users' messages.
 
     It has those methods of a deque that cells and drivers use.
     """
-
-    __slots__ = (
-        "_behind",
-        "_ending",
-        "_late",
-        "_lock",
-        "_many",
-        "_resting",
-        "_waking",
-        "blocked",
-        "cell",
-        "configuration",
-        "inbox",
-        "is_direct",
-        "is_fifo",
-        "items",
-        "thread",
-    )
 
     def __init__(self, cell: ConfiguredCell, inbox: Inbox | None) -> None:
         configuration = cell.configuration_made
@@ -124,11 +120,11 @@ class MessageQueue:
         self._many: int = _MANY
         self._waking: bool = False
         self._ending: StopRequest | None = None
-        self._behind: Barriers | None = None  # only while there are some
+        self._behind: list[_Barrier] = []
         self._late: list[MessageEnvelope] = []
         self._resting: bool = False
         if inbox is not None:
-            inbox.attach(self._woken)
+            inbox.attach(partial(self._on_loop, self._wake))  # which any thread may call
             inbox.serve(cell)
 
     # ------------------------------------------------------------ in
@@ -164,7 +160,7 @@ class MessageQueue:
             items, capacity = fifo.items, fifo.capacity
             if (
                 self.blocked
-                or self._behind is not None
+                or self._behind
                 or self._ending is not None
                 or (capacity is not None and len(items) >= capacity)
             ):
@@ -222,29 +218,32 @@ class MessageQueue:
             self.cell.refuse(item)
             return
         with self._lock:
-            if self._behind is None:
-                self._behind = Barriers()
-            self._behind.put(item, len(inbox) + len(self.blocked))
+            self._behind.append(_Barrier(item, len(inbox) + len(self.blocked), {}))
         self._release()
 
     def _release(self) -> None:
         """Deliver those items that no message is before any more."""
-        while self._behind is not None:
+        while self._behind:
             with self._lock:
                 inbox = self.inbox
+                # An inbox may lose messages without saying so.
                 empty = inbox is None or not (self._resting or len(inbox) or self.blocked)
-                due = self._behind.due(empty=empty)
-                if not self._behind:
-                    self._behind = None
+                due = (
+                    self._behind[:]
+                    if empty
+                    else [*takewhile(lambda it: it.left <= 0, self._behind)]
+                )
+                del self._behind[: len(due)]
             if not due:
                 return
-            for item in due:
-                self.cell.system.world.pass_on(self.cell, item)
+            for barrier in due:
+                self.cell.system.world.pass_on(self.cell, barrier.item)
 
     def _gone(self, envelope: Any) -> None:
         """Learn that a message waits no more."""
-        if self._behind is not None:
-            self._behind.gone(envelope)
+        for barrier in self._behind:
+            if barrier.later.pop(id(envelope), None) is None:
+                barrier.left -= 1
 
     def _offer(self, inbox: Inbox, envelope: MessageEnvelope) -> None:
         if self._ending is not None or not self.cell.is_alive:
@@ -275,7 +274,7 @@ class MessageQueue:
             envelope.full = refused  # the code that sent the message reads it
             if envelope.reply is not None:
                 envelope.reply.set_exception(self.turned_away(envelope))
-        if self._behind is not None:
+        if self._behind:
             self._release()
 
     def _failed(self, envelope: MessageEnvelope, error: Exception) -> None:
@@ -293,8 +292,8 @@ class MessageQueue:
     def _try(self, inbox: Inbox, envelope: MessageEnvelope) -> Any:
         """Put an envelope in; if it is full, make room first."""
         with self._lock:
-            if self._behind is not None:
-                self._behind.came(envelope)
+            for barrier in self._behind:
+                barrier.later[id(envelope)] = envelope
             # Those that wait for room come first.
             refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
         is_ask = envelope.reply is not None
@@ -390,10 +389,6 @@ class MessageQueue:
         self._waking = False
         self.cell.system.world.wake(self.cell)
 
-    def _woken(self) -> None:
-        """Learn from an inbox, on any thread, that it has something."""
-        self._on_loop(self._wake)
-
     # ------------------------------------------------------------ in, from other threads
 
     def tell(self, message: Any, options: SendOptions | None) -> None:
@@ -409,8 +404,8 @@ class MessageQueue:
         with self._lock:
             open_ = self.inbox is not None and self._ending is None
             if inbox is not None and open_:
-                if self._behind is not None:
-                    self._behind.came(envelope)
+                for barrier in self._behind:
+                    barrier.later[id(envelope)] = envelope
                 refused = self._put_in(inbox, envelope)
                 if type(refused) is Full:
                     withdrawn = self._sweep(inbox)
@@ -418,7 +413,6 @@ class MessageQueue:
             must_wake = refused is not envelope and type(refused) is not Full and not self._waking
             if must_wake:
                 self._waking = True
-            behind = self._behind is not None
         for item in withdrawn:
             self._on_loop(self._refuse, item)
         if not open_:
@@ -431,7 +425,7 @@ class MessageQueue:
             self._on_loop(self._drop, refused)
         if must_wake:
             self._on_loop(self._wake)
-        if behind:
+        if self._behind:
             self._on_loop(self._release)
 
     def _on_loop(self, function: Callable[..., object], *args: Any) -> None:
@@ -449,7 +443,7 @@ class MessageQueue:
         if self.items:
             return self.items.popleft()
         fifo: Any = self.inbox
-        if self.is_fifo and self._behind is None and fifo is not None and fifo.items:
+        if self.is_fifo and not self._behind and fifo is not None and fifo.items:
             taken = fifo.items.popleft()
             if self.blocked:
                 self._admit()
@@ -458,7 +452,7 @@ class MessageQueue:
         if envelope is not None:
             self._admit()
             return envelope
-        if not self.items and self._behind is not None and not self._resting:
+        if not self.items and not self._resting:
             self._release()
         if self.items:
             return self.items.popleft()
@@ -481,8 +475,8 @@ class MessageQueue:
         try:
             with self._lock:
                 taken = self.inbox.take()
-                if self._behind is not None and taken is not None:
-                    self._behind.gone(taken)
+                if self._behind and taken is not None:
+                    self._gone(taken)
         except Exception:
             # A broker that is out of reach must not end the actor.
             cell = self.cell
@@ -499,10 +493,7 @@ class MessageQueue:
             return item
         # Only in a FIFO do messages wait bare.
         message, reply = opened(item) if self.is_fifo else (item.message, None)
-        kind: MessageKind = "tell" if reply is None else "ask"
-        envelope = MessageEnvelope(self.cell, message, kind, None, None, None)
-        envelope.reply = reply
-        return envelope
+        return in_envelope(self.cell, message, reply)
 
     def _rested(self) -> None:
         self._resting = False
@@ -536,7 +527,7 @@ class MessageQueue:
                 self._wake()
                 settle(waiting)
             self.blocked.popleft()
-        if self._behind is not None:
+        if self._behind:
             self._release()
 
     def take_those(self, wanted: Callable[[Any], bool], room: int | None) -> list[Any]:
@@ -596,9 +587,8 @@ class MessageQueue:
             with self._lock:
                 self.inbox = None
                 items += [self._enveloped(each) for each in self._given_up(inbox)]
-                if self._behind is not None:
-                    items += self._behind.due(empty=True)
-                    self._behind = None
+                items += [barrier.item for barrier in self._behind]
+                self._behind.clear()
         blocked, self.blocked = self.blocked, deque()
         for envelope, waiting in blocked:
             if waiting is None:

@@ -16,7 +16,7 @@ from effactor._quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, HandlerFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
-from effactor_interpreters.runtime.messages.replies import handler_failed, settle
+from effactor_interpreters.runtime.messages.replies import handler_failed, reject, settle
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -133,10 +133,10 @@ def refuse(
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
         lost = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}.get(class_of(error), "")
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
-    elif type(error) is HandlerFailed and not reply.done():
+    elif type(error) is HandlerFailed:
         handler_failed(reply, error.cause)
-    elif not reply.done():
-        reply.set_exception(error)
+    else:
+        reject(reply, error)
 
 
 def arrived(envelope: MessageEnvelope, under_way: Future[None]) -> None:

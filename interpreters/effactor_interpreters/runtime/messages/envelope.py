@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.carrying import Carried
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.scheduling.run import Run
+    from effactor_interpreters.runtime.scheduling.scheduler import Run
 
 _NO_HEADERS: Final[Mapping[str, Any]] = MappingProxyType({})
 
@@ -311,6 +311,13 @@ def opened(item: Any) -> tuple[Any, Any]:
     if type(item) is Question:
         return item
     return item, item.reply if type(item) is MessageEnvelope else None
+
+
+def in_envelope(cell: Cell, message: Any, reply: Any) -> MessageEnvelope:
+    """Put a message that has travelled bare into an envelope; its sender is not known."""
+    envelope = MessageEnvelope(cell, message, "tell" if reply is None else "ask", None, None, None)
+    envelope.reply = reply
+    return envelope
 
 
 def current_envelope(sender: Any) -> MessageEnvelope | None:

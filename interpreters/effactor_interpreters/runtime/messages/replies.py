@@ -248,8 +248,6 @@ class FiberWait:
 class RoomWait(FiberWait):
     """Waits for room in a mailbox; if its actor stops first, that is a defect of the waiter."""
 
-    __slots__ = ()
-
     @override
     def set_exception(self, error: BaseException) -> None:
         """Settle with the reason why there will be none."""
@@ -260,8 +258,6 @@ class RoomWait(FiberWait):
 
 class LifecycleWait(FiberWait):
     """Waits for an actor's start or end: what its hooks raise is a defect of the waiter."""
-
-    __slots__ = ()
 
     @override
     def handler_failed(self, error: BaseException) -> None:
@@ -296,13 +292,16 @@ def settle(reply: Reply | None, value: Any = None) -> None:
         reply.set_result(value)
 
 
-def handler_failed(reply: Reply, error: BaseException) -> None:
-    """Settle *reply* with what a handler raised."""
-    tell = getattr(reply, "handler_failed", None)
-    if tell is not None:
-        tell(error)
-    else:
+def reject(reply: Reply, error: BaseException) -> None:
+    """Settle *reply* with the reason why there is none, if somebody still waits for it."""
+    if not reply.done():
         reply.set_exception(error)
+
+
+def handler_failed(reply: Reply, error: BaseException) -> None:
+    """Settle *reply* with what a handler raised, if somebody still waits for it."""
+    if not reply.done():
+        getattr(reply, "handler_failed", reply.set_exception)(error)
 
 
 def handler_ended(cell: Cell, message: Any, reply: Reply | None, why: str) -> None:
@@ -347,23 +346,23 @@ class EndCallback:
         self.cell.system.loop.call_soon(self.function, self.cell, context=self.context)
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class _Links:
-    """A timer that stands for several things to undo when a reply is settled."""
+    """Takes the place of a reply's timer, if there is more to undo when the reply is settled."""
 
-    __slots__ = ("undo",)
-
-    def __init__(self, *undo: Any) -> None:
-        self.undo: tuple[Any, ...] = undo
+    _undo: Callable[[], object]
+    _timer: Timer | None
 
     def cancel(self) -> None:
-        for each in self.undo:
-            each()
+        self._undo()
+        if self._timer is not None:
+            self._timer.cancel()
 
 
 def when_settled(reply: Any, undo: Any) -> None:
     """Call *undo* when *reply* is settled."""
     if isinstance(reply, Wait | FiberWait):
-        reply.timer = _Links(undo) if reply.timer is None else _Links(undo, reply.timer.cancel)
+        reply.timer = _Links(undo, reply.timer)
     else:
         future: Future[Any] = reply
         future.add_done_callback(lambda _: undo())

@@ -42,8 +42,6 @@ class SystemMessage:
 class Start(SystemMessage):
     """Run `on_started`, before any message."""
 
-    __slots__ = ()
-
     @override
     def __repr__(self) -> str:
         return "start"
@@ -73,8 +71,6 @@ class StopRequest(SystemMessage):
 @final
 class EndWork(StopRequest):
     """End what the actor handles, and refuse what waits; it stops later, when it is its turn."""
-
-    __slots__ = ()
 
 
 def unwanted() -> StopRequest:
@@ -107,17 +103,12 @@ IfRestartFails: TypeAlias = Literal["supervise", "wait", "stop"]
 """The failure is supervised like any other; the next message tries again; or the actor stops."""
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Restart(Failure):
     """Restart with a sibling, as the strategy of their supervisor has decided."""
 
-    __slots__ = ("delay", "if_it_fails")
-
-    def __init__(
-        self, error: BaseException, instance: int, delay: float, if_it_fails: IfRestartFails
-    ) -> None:
-        super().__init__(error, None, instance)
-        self.delay: float = delay  # seconds between the old instance and the new one
-        self.if_it_fails: IfRestartFails = if_it_fails
+    delay: float  # seconds between the old instance and the new one
+    if_it_fails: IfRestartFails
 
     @override
     def __repr__(self) -> str:
@@ -143,8 +134,6 @@ class Continue(SystemMessage):
 
 class Probe(SystemMessage):
     """Does nothing: its reply says that the messages before it have been handled."""
-
-    __slots__ = ()
 
     @override
     def __repr__(self) -> str:

@@ -10,9 +10,11 @@ Handlers that block the event loop are timed here. Only a system with a limit pa
 from __future__ import annotations
 
 from asyncio import CancelledError
+from contextlib import suppress
+from dataclasses import dataclass
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable
 from types import GeneratorType
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
@@ -23,7 +25,7 @@ from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.fibers.signals import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.spans import Span
 from effactor_interpreters.runtime.messages.dead_letters import Refusal
-from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, envelope_of
+from effactor_interpreters.runtime.messages.envelope import ACTS_FOR, MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE, WORK, is_closed, is_declared
 from effactor_interpreters.runtime.messages.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
@@ -32,11 +34,10 @@ from effactor_interpreters.runtime.scheduling.states import STASHED
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
-    from effactor.actors._envelope import Middleware
+    from effactor.actors._envelope import Middleware, Next
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration
     from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
 
 def timed(cell: Cell, envelope: MessageEnvelope, message: Any) -> Any:
@@ -57,12 +58,12 @@ def timed_program(cell: Cell, step: Callable[..., Any], *args: Any) -> Any:
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class _Steps:
     """The steps of one handler: each lasts until it waits, or ends."""
 
-    def __init__(self, cell: Cell, kind: type[Any]) -> None:
-        self._cell = cell
-        self._kind = kind
+    _cell: Cell
+    _kind: type[Any]
 
     def run(self, step: Callable[..., Any], *args: Any) -> Any:
         """Take one step."""
@@ -224,9 +225,12 @@ def receive(
                 answer = yield from _finish(cell, envelope, message, answer)
         else:
             envelope.further = None
-            made = chain.receive(envelope, message, chain.rest)
+            outermost, rest = chain
+            made = outermost.on_receive(envelope, message, rest)
             # It is stepped here, and not awaited.
-            answer = yield from made if type(made) is COROUTINE else chain.awaited(made)
+            answer = (
+                yield from made if type(made) is COROUTINE else awaited(outermost, made).__await__()
+            )
             if envelope.further is not None or type(answer) in UNFINISHED:
                 yield from check_end(envelope, answer)
             if envelope.stashed:
@@ -419,7 +423,55 @@ def _too_late(cell: Cell) -> Generator[Any, Any, None]:
     if cell.driver is None:
         cell.cold_state.cancelled = 0
     elif not cell.driver.forget_cancel():
-        try:
+        with suppress(CancelledError):
             yield  # a real task forgets it only by raising it
-        except CancelledError:
-            pass
+
+
+_NOTHING: Final[Any] = object()
+
+
+def chained(middlewares: tuple[Middleware, ...]) -> Next:
+    """Return the `next_fn` that leads through these middlewares, in order, to the handler."""
+    rest: Any = _innermost
+    for middleware in reversed(middlewares):
+        rest = _around(middleware, rest)
+    return cast("Next", rest)
+
+
+def _innermost(ctx: Any = _NOTHING, message: Any = _NOTHING, *more: Any) -> Any:
+    if type(ctx) is not MessageEnvelope or message is _NOTHING or more:
+        raise _wrong(ctx, more)
+    if ctx.further is RUNNING:
+        check_call(ctx)
+    made = ctx.further = call_from_middleware(ctx.handled_by, ctx, message)
+    return made
+
+
+def _around(middleware: Middleware, rest: Next) -> Next:
+    receive = middleware.on_receive
+
+    def further(ctx: Any = _NOTHING, message: Any = _NOTHING, *more: Any) -> Any:
+        if type(ctx) is not MessageEnvelope or message is _NOTHING or more:
+            raise _wrong(ctx, more)
+        if ctx.further is RUNNING:
+            check_call(ctx)
+        made: Any = receive(ctx, message, rest)
+        if type(made) is not COROUTINE:
+            made = awaited(middleware, made)
+        ctx.further = made
+        return made
+
+    return further
+
+
+def _wrong(ctx: Any, more: tuple[Any, ...]) -> TypeError:
+    if more:
+        got = f"{2 + len(more)} arguments"
+    elif ctx is _NOTHING:
+        got = "nothing"
+    else:
+        got = "no message" if type(ctx) is MessageEnvelope else quoted(ctx)
+    return TypeError(
+        "next_fn: the arguments must be the context that on_receive received and a message, got "
+        f"{got}; write await next_fn(ctx, message)"
+    )

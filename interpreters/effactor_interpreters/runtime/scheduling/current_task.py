@@ -128,15 +128,10 @@ def supported(loop: asyncio.AbstractEventLoop) -> bool:
     return accepted
 
 
-class _BegunCoroutine:
-    """An object that `inspect.getcoroutinestate` accepts as a started coroutine."""
-
-    cr_running = False
-    cr_suspended = True
-    cr_frame = type("Frame", (), {"f_lasti": 0})()
-
-
-_BEGUN = _BegunCoroutine()
+_BEGUN = types.SimpleNamespace(
+    cr_running=False, cr_suspended=True, cr_frame=types.SimpleNamespace(f_lasti=0)
+)
+"""What `inspect.getcoroutinestate` accepts as a started coroutine."""
 
 
 # Shortcut of `process_in_task`. With a real task for each turn, an ask takes 23 times as long, and
@@ -226,9 +221,7 @@ class TaskProtocol:
         """Return a started coroutine."""
         return _BEGUN
 
-    @property
-    def _loop(self) -> asyncio.AbstractEventLoop:
-        return self.get_loop()
+    _loop = property(get_loop)
 
     @property
     def _must_cancel(self) -> bool:

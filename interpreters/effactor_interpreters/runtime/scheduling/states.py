@@ -16,14 +16,15 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Future
 
+    from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import Configuration
     from effactor_interpreters.runtime.dispatch.driver import Driver
     from effactor_interpreters.runtime.lifecycle.supervision import Restarts
-    from effactor_interpreters.runtime.lifecycle.termination import Watches
+    from effactor_interpreters.runtime.lifecycle.termination import DeathNotice
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.messages.replies import Wait
-    from effactor_interpreters.runtime.scheduling.run import Run
+    from effactor_interpreters.runtime.scheduling.scheduler import Run
     from effactor_interpreters.runtime.world import Timer
 
 
@@ -50,16 +51,13 @@ STASHED: Final[Any] = Mark("STASHED")
 
 
 @final
+@dataclass(eq=False, repr=False, slots=True)
 class Closed:
     """The mailbox of an actor that stops: whatever arrives is refused."""
 
-    __slots__ = ("_why", "at", "cell")
-
-    def __init__(self, cell: Cell, why: str | Cell | Run, at: float) -> None:
-        """Begin; *why* is the reason in words, or the actor that has sent the stop request."""
-        self.cell: Cell = cell
-        self._why: str | Cell | Run = why
-        self.at: float = at  # since when, on the world's clock
+    cell: Cell
+    _why: str | Cell | Run  # the reason in words, or the actor that has sent the stop request
+    at: float  # since when, on the world's clock
 
     @property
     def reason(self) -> str:
@@ -135,8 +133,17 @@ class ColdState:
     thread: Future[Any] | None = None  # the work in a thread that its handler waits for
     grace_timer: Timer | None = None  # ends a cancelled handler that goes on all the same
     configuration: Configuration | None = None  # what the actor has beyond the default
-    recovery_made: Recovery | None = None  # None before the first failure
-    watches: Watches | None = None  # whom it watches, and who watches it
+    begun: int = 0  # how many of its middlewares have started, and not stopped
+    instance: int = 0  # how many instances the actor has had before the present one
+    instance_over: bool = False  # whether the present instance has run `on_stopped`, or must not
+    backoff: Wait | None = None  # what the actor waits with before its restart
+    failed_starts: int = 0  # how many restarts in a row have failed
+    leaving: bool = False  # whether a graceful stop is under way: then no restart is delayed
+    restarts: Restarts | None = None  # those that count for this actor alone
+    restarts_of_children: Restarts | None = None  # those that count together
+    # Who watches the actor, and what it watches itself: each with the notice of that end.
+    watchers: dict[Cell, DeathNotice] = field(default_factory=dict)
+    watching: dict[ActorRef[Any], DeathNotice] = field(default_factory=dict)
     # In a simulation, the event since which it takes messages again, because a shutdown has ended
     # its work; else 0.
     refuses_before: int = 0
@@ -151,9 +158,10 @@ class ColdState:
             or self.stashed
             or self.starting
             or self.ended
-            or self.watches is not None
+            or self.watchers
+            or self.watching
             or self.configuration is not None
-            or self.recovery_made is not None
+            or self.leaving
         )
 
     def hand_over(self, driver: Driver) -> None:
@@ -176,29 +184,7 @@ class ColdState:
             self.grace_timer.cancel()
             self.grace_timer = None
 
-    @property
-    def recovery(self) -> Recovery:
-        """What supervision needs to know of the actor; made when first asked for."""
-        if self.recovery_made is None:
-            self.recovery_made = Recovery()
-        return self.recovery_made
-
 
 def instance_of(cell: Cell) -> int:
     """Return how many instances an actor has had before the present one."""
-    cold_state = cell.cold_state_made
-    recovery = None if cold_state is None else cold_state.recovery_made
-    return 0 if recovery is None else recovery.instance
-
-
-@dataclass(eq=False, repr=False, slots=True)
-class Recovery:
-    """The part of a cell that is about failures."""
-
-    instance: int = 0  # how many instances the actor has had before the present one
-    over: bool = False  # whether the present instance has run `on_stopped`, or must not
-    backoff: Wait | None = None  # what the actor waits with before its restart
-    failed_starts: int = 0  # how many restarts in a row have failed
-    leaving: bool = False  # whether a graceful stop is under way: then no restart is delayed
-    own: Restarts | None = None  # the restarts that count for this actor alone
-    of_children: Restarts | None = None  # those of its children that count together
+    return 0 if cell.cold_state_made is None else cell.cold_state_made.instance

@@ -28,7 +28,7 @@ from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Que
 from effactor_interpreters.runtime.messages.outcomes import COROUTINE
 from effactor_interpreters.runtime.messages.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.messages.system_messages import PROBE, Continue, SystemMessage
-from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import Run
 from effactor_interpreters.runtime.scheduling.states import IDLE, STOPPED, is_busy
 
 if TYPE_CHECKING:
@@ -141,7 +141,7 @@ class Rest:
 
     def _look(self) -> None:
         cells = self._system.cells
-        busy = _busy(self._known) or _busy(cells.values())
+        busy = [*filter(is_busy, self._known)] or [*filter(is_busy, cells.values())]
         self._known.update(dict.fromkeys(busy))
         self._left = len(busy)
         back = Callback(self._one_is_back, set_exception=self._one_is_back)
@@ -166,10 +166,6 @@ class Rest:
             loop.call_soon(loop.call_soon, self._look)
 
 
-def _busy(cells: Iterable[Cell]) -> list[Cell]:
-    return [cell for cell in cells if is_busy(cell)]
-
-
 def abandon(system: System, parked: Iterable[Any] = ()) -> None:
     """Close whatever still waits; it performs no effects any more.
 
@@ -185,17 +181,11 @@ def abandon(system: System, parked: Iterable[Any] = ()) -> None:
         if router is not None:
             router.cut_off()
         if type(cell.mailbox) is deque:
-            for item in cell.mailbox:
-                _close_unbegun(item)
+            for message, _reply in map(opened, cell.mailbox):
+                if type(message) is Continue and type(message.work) is COROUTINE:
+                    message.work.close()  # it never began: Python would warn about it
     for driver in drivers:
         if isinstance(driver.waiting, ProgramWait):
             driver.waiting.fiber.abandon()
         with suppress(Exception):  # a handler that is closed may raise anything, or go on waiting
             driver.close()
-
-
-def _close_unbegun(item: Any) -> None:
-    """Close a coroutine in the mailbox that never began: Python would warn about it."""
-    message, _reply = opened(item)
-    if type(message) is Continue and type(message.work) is COROUTINE:
-        message.work.close()

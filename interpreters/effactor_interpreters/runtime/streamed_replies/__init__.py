@@ -3,5 +3,5 @@
 Belongs here: both ends of a stream, the limit on how far the handler may be ahead, what happens if
 the consumer leaves early or no item comes in time.
 Does not belong here: replies of one value (they are in `messages.replies`); streams of ephemeral
-children (that is in `context.ephemeral_ask`); streams of events (that is in `system.event_stream`).
+children (that is in `context.orchestration`); streams of events (that is in `system.event_stream`).
 """

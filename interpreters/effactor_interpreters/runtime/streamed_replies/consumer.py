@@ -12,10 +12,11 @@ from returns.maybe import Nothing, Some
 from typing_extensions import TypeVar, override
 
 from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
+from effactor.streams._stream import unacknowledged
 from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
-from effactor_interpreters.runtime.messages.addresses import receiver
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.messages.replies import (
     FiberWait,
@@ -26,8 +27,7 @@ from effactor_interpreters.runtime.messages.replies import (
     when_settled,
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.scheduling.scheduler import Run, check_here
 from effactor_interpreters.runtime.streamed_replies.stream import Stream
 
 if TYPE_CHECKING:
@@ -47,8 +47,6 @@ class Iterated(Generic[T]):
 
     It is an async context manager, too, for code that keeps it in a variable.
     """
-
-    __slots__ = ("_loops",)
 
     def __init__(self) -> None:
         self._loops: int = 0
@@ -92,15 +90,22 @@ class Iterated(Generic[T]):
 class Pulled(Iterated[T]):
     """Items that a stream takes many at a time, and a loop one by one."""
 
-    __slots__ = ()
-
     def pull(self) -> Iterator[T] | Future[Iterator[T]] | None:
         """Return the items that are there, or wait for some; None at the end."""
         raise NotImplementedError
 
     def taken(self) -> Callable[[], object]:
         """Return what acknowledges all items that have been taken so far."""
+        return unacknowledged()
+
+    def leave(self) -> None:
+        """Take no more items."""
         raise NotImplementedError
+
+    @override
+    async def aclose(self) -> None:
+        """Take no more items."""
+        self.leave()
 
     @override
     async def __anext__(self) -> T:
@@ -152,8 +157,6 @@ class ReplyStream(Iterated[Any]):
 
     Leaving the loop stops the handler at once.
     """
-
-    __slots__ = ("_open", "_stream")
 
     def __init__(self, open_: Callable[[], Stream]) -> None:
         super().__init__()
@@ -259,8 +262,6 @@ class ReplyStream(Iterated[Any]):
 class _ItemWait(Wait):
     """What a handler waits for until the next item is there."""
 
-    __slots__ = ("_stream",)
-
     def __init__(self, stream: Stream, target: Cell, message: Any) -> None:
         super().__init__(target, message)
         self._stream = stream
@@ -284,10 +285,7 @@ def next_item(
     """
     cell, message = stream.cell, stream.envelope.message
     timeout = asker.within(stream.timeout)
-    deadlock = None
-    if timeout is None and not stream.is_coming:
-        deadlock = asker.deadlock(cell, message)
-    if deadlock is not None:
+    if timeout is None and not stream.is_coming and (deadlock := asker.deadlock(cell, message)):
         stream.close(deadlock)
         raise deadlock
     reply = new_reply(cell, message, asker.fiber, for_program, partial(_ItemWait, stream))
@@ -335,21 +333,23 @@ def stream_to(
     check_here(system, "ask_stream")
     asker = system.actor_or_run()
     seconds = patience(system, timeout, "ask_stream")
-    return Stream(cell, message, asker, seconds, limit_of(asker), ahead, options)
+    envelope = MessageEnvelope(cell, message, "ask", asker, options, limit_of(asker))
+    return Stream(envelope, seconds, ahead)
 
 
 def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     """Send the message; the stream ends with the program's scope."""
     owner = fiber.owner
     system, ref, message = owner.system, operation.ref, operation.message
-    cell = receiver(system, ref, asked=message)
+    cell = system.receiver(ref, asked=message)
     if cell is None:
         raise OperationFailed(system.nobody(ref, message))
     timeout = patience(system, operation.time_limit, "free_ask_stream")
     limit, outer = fiber.time_limit, limit_of(owner)
     if outer is not None:
         limit = outer if limit is None else min(limit, outer)
-    stream = Stream(cell, message, owner, timeout, limit, operation.credits, operation.options)
+    envelope = MessageEnvelope(cell, message, "ask", owner, operation.options, limit)
+    stream = Stream(envelope, timeout, operation.credits)
     replies: Replies[Any, Any] = Replies(ref, message, stream)
     finalizers, close = fiber.its_scope().finalizers, CloseReplies(replies)
     finalizers.append(close)
@@ -368,8 +368,6 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
 
 class _FiberItemWait(FiberWait):
     """What a fiber waits for until the next item is there."""
-
-    __slots__ = ("_stream",)
 
     def __init__(self, stream: Stream, fiber: Fiber, target: Cell, message: Any) -> None:
         super().__init__(fiber, target, message)

@@ -18,8 +18,8 @@ from typing_extensions import override
 
 from effactor.errors import AskCancelled, AskTimeout, Deadlock
 from effactor_interpreters.fibers.signals import Mark
+from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import Outsider, fail, find_cycle
-from effactor_interpreters.runtime.asking.inline import run_inline
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Link
 
@@ -90,8 +89,6 @@ async def room(stream: Stream) -> None:
 class _Taking(Wait):
     """What a handler waits for until its items are taken."""
 
-    __slots__ = ("_sender", "_stream")
-
     def __init__(self, stream: Stream, sender: Cell) -> None:
         taker = stream.taker
         about = f"the consumer of the items of {stream.cell.full_path}" if taker is None else TAKING
@@ -143,24 +140,10 @@ def _unknown() -> None:
 
 
 class Stream:
-    """One stream of replies, for both of its ends. `send` sends its message.
+    """One stream of replies, for both of its ends. `send` sends its message."""
 
-    *cell* is the actor asked; *asker* is an actor, a run, or None. *limit* is the time on the
-    loop's clock after which the consumer wants no more items.
-    """
-
-    def __init__(
-        self,
-        cell: Cell,
-        message: Any,
-        asker: Any,
-        timeout: float | None,
-        limit: float | None,
-        ahead: int,
-        options: SendOptions | None,
-    ) -> None:
-        self.cell: Cell = cell
-        envelope = MessageEnvelope(cell, message, "ask", asker, options, limit)
+    def __init__(self, envelope: MessageEnvelope, timeout: float | None, ahead: int) -> None:
+        self.cell: Cell = envelope.cell
         self.envelope: MessageEnvelope = envelope
         self.timeout: float | None = timeout  # seconds to wait for each item; None for ever
         self.follows: bool = True  # whether a task's events are wanted, and not its result alone

@@ -20,9 +20,8 @@ from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
-from effactor_interpreters.runtime.stream_sources.items import Items
+from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD, Run
+from effactor_interpreters.runtime.stream_sources import Items
 from effactor_interpreters.runtime.system import snapshots
 from effactor_interpreters.runtime.system.system import System
 from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
@@ -50,8 +49,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.event_stream import Events
     from effactor_interpreters.runtime.world import World
-
-_SETTINGS = "ask_timeout broker dispatchers propagate renames slow store strategy".split()  # noqa: SIM905
 
 
 class ActorSystem:
@@ -93,7 +90,7 @@ class ActorSystem:
     # `system.ask_timeout = 1` would have no effect. With slots, a test could not patch a method.
     @override
     def __setattr__(self, name: str, value: object) -> None:
-        if name in _SETTINGS:
+        if name in (ActorSystem.__init__.__kwdefaults__ or ()):
             raise AttributeError(f"{name} cannot be changed; write ActorSystem({name}=...)")
         super().__setattr__(name, value)
 

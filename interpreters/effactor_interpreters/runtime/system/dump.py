@@ -26,7 +26,7 @@ from effactor.programs._names import name_of
 from effactor_interpreters.fibers.frames import BLOCK, branches_of
 from effactor_interpreters.fibers.signals import frames_of, is_machinery, is_users, line_of
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.dispatch.awaitables import Calling
+from effactor_interpreters.runtime.dispatch.suspension import Calling
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, ProgramWait, Wait, subject
 from effactor_interpreters.runtime.scheduling.states import RUNNING
 

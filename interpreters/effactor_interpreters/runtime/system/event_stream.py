@@ -6,17 +6,16 @@ import asyncio
 import inspect
 import itertools
 from asyncio import CancelledError
-from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
-from weakref import ref
+from weakref import WeakKeyDictionary
 
 from effactor import events
 from effactor._arguments import check_callable, count
 from effactor._quoting import quoted
-from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.stream_sources import Channel
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -67,7 +66,7 @@ class Events:
         self._system = system
         self._subscriptions: tuple[EventListener, ...] = ()
         self._of_kind: dict[type[events.SystemEvent], tuple[EventListener, ...]] = {}
-        self._streams: list[ref[EventStream]] = []
+        self._streams = WeakKeyDictionary[EventStream, None]()
         self._over = False
         self.wanted: frozenset[type[events.SystemEvent]] = frozenset()  # no other kinds are made
         self.next_span: Callable[[], int] = itertools.count(1).__next__
@@ -96,15 +95,14 @@ class Events:
                 f"subscribe: listener must not be a coroutine function, got {quoted(listener)}; "
                 "iterate over events.stream() in a task of its own"
             )
-        chosen: set[type[events.SystemEvent]] = set()
         for kind in kinds:
             if not (isinstance(kind, type) and issubclass(kind, events.SystemEvent)):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(
                     f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
                 )
-            chosen |= {each for each in _ALL if issubclass(each, kind)}
         check_here(self._system, "subscribe")
-        subscription = EventListener(self, listener, frozenset(chosen) if kinds else _ALL)
+        chosen = frozenset(each for each in _ALL if not kinds or issubclass(each, kinds))
+        subscription = EventListener(self, listener, chosen)
         self._subscriptions += (subscription,)
         self.changed()
         return subscription
@@ -120,20 +118,17 @@ class Events:
             An async iterator, which is also a context manager. It ends when the system has shut
             down.
         """
-        made = EventStream(self, kinds, capacity, self._system)
+        made = EventStream(self._system, kinds, capacity)
         if self._over:
-            made.end()
-        self._streams = [each for each in self._streams if each() is not None]
-        self._streams.append(ref(made))
+            made.close()
+        self._streams[made] = None
         return made
 
     def end(self) -> None:
         """End all streams, because the system has shut down."""
         self._over = True
-        for each in self._streams:
-            stream = each()
-            if stream is not None:
-                stream.end()
+        for stream in list(self._streams):
+            stream.close()
 
     def unsubscribe(self, subscription: EventListener) -> None:
         """Remove a listener."""
@@ -164,8 +159,6 @@ class Events:
             if not subscription.ended:
                 try:
                     subscription.listener(event)
-                except FATAL:
-                    raise
                 except (Exception, CancelledError):
                     listener = quoted(subscription.listener)
                     text = "the listener %s failed at %s"
@@ -173,43 +166,19 @@ class Events:
 
 
 class EventStream:
-    """An async iterator over events.
+    """An async iterator over events."""
 
-    Attributes:
-        missed: Number of events that were dropped because the loop was too slow.
-    """
-
-    def __init__(
-        self,
-        subscribed: Events,
-        kinds: tuple[type[events.SystemEvent], ...],
-        capacity: int,
-        system: System,
-    ) -> None:
-        count("stream", "capacity", capacity)
-        self.missed: int = 0
+    def __init__(self, system: System, kinds: tuple[type[Any], ...], capacity: int) -> None:
         self._system = system
-        self._waiting: deque[events.SystemEvent] = deque()
-        self._capacity = capacity
-        self._news = asyncio.Event()
-        self._ended = False
-        # A stream that is left by `break` is garbage, and must not go on listening.
-        itself = ref(self)
+        self._channel = Channel[Any](count("stream", "capacity", capacity), "drop_oldest")
+        self._turn = asyncio.Lock()  # several tasks may take events, but a channel serves one
+        # The system holds only the channel, so a stream that is left by `break` is garbage.
+        self._subscription = system.events.subscribe(self._channel.offer_nowait, *kinds)
 
-        def take_in(event: events.SystemEvent) -> None:
-            stream = itself()
-            if stream is not None:
-                stream.take_in(event)
-
-        self._subscription = subscribed.subscribe(take_in, *kinds)
-
-    def take_in(self, event: events.SystemEvent) -> None:
-        """Store an event for the loop."""
-        if len(self._waiting) >= self._capacity:
-            self._waiting.popleft()
-            self.missed += 1
-        self._waiting.append(event)
-        self._news.set()
+    @property
+    def missed(self) -> int:
+        """Number of events that were dropped because the loop was too slow."""
+        return self._channel.dropped
 
     def __aiter__(self) -> Self:
         """Iterate over the events, once."""
@@ -217,23 +186,15 @@ class EventStream:
 
     async def __anext__(self) -> Any:
         """Wait for the next event."""
-        while not self._waiting:
-            if self._ended:
-                raise StopAsyncIteration
+        if not self._subscription.ended:
             check_here(self._system, "events.stream")
-            self._news.clear()
-            await self._news.wait()
-        return self._waiting.popleft()
+        async with self._turn:
+            return await anext(self._channel)
 
     def close(self) -> None:
         """Receive no more events. Waiting events can still be read. A second call does nothing."""
         self._subscription.cancel()
-        self.end()
-
-    def end(self) -> None:
-        """End the iteration after the waiting events."""
-        self._ended = True
-        self._news.set()
+        self._channel.close()
 
     async def aclose(self) -> None:
         """Close the stream, as `close` does."""

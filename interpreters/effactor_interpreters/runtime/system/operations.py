@@ -22,21 +22,19 @@ from effactor_interpreters.fibers.synchronous import ENGINE
 from effactor_interpreters.fibers.timeouts import sleep
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
-from effactor_interpreters.runtime.asking.ask import Asker, awaiting, patience, send_ask
-from effactor_interpreters.runtime.asking.inline import enter
-from effactor_interpreters.runtime.context import ephemeral_ask, ephemeral_inline, timers
-from effactor_interpreters.runtime.context.context import BECOMING
+from effactor_interpreters.runtime.asking.ask import Asker, awaiting, enter, patience, send_ask
+from effactor_interpreters.runtime.context import ephemeral_ask, orchestration
+from effactor_interpreters.runtime.context.context import BECOMING, SCHEDULING, Tick, take_tick
 from effactor_interpreters.runtime.dispatch import driver
-from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
+from effactor_interpreters.runtime.dispatch.suspension import await_in_task
 from effactor_interpreters.runtime.lifecycle import instance, supervision, termination
 from effactor_interpreters.runtime.mailbox.open_mailbox import STASHING
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages import system_messages as messages
-from effactor_interpreters.runtime.messages.addresses import known_cell, receiver
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.scheduling.states import STOPPED
-from effactor_interpreters.runtime.stream_sources.sources import SOURCES
+from effactor_interpreters.runtime.stream_sources import SOURCES
 from effactor_interpreters.runtime.streamed_replies.consumer import STREAMING
 from effactor_interpreters.runtime.system import snapshots
 from effactor_interpreters.runtime.topics.subscriptions import TOPICS
@@ -59,7 +57,7 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
     found: Any = binding_of(operation.ref)
     # The most frequent case of `receiver`, whose call is a tenth of an ask.
     known = type(found) is PlainCell and found.system is system
-    cell: Cell | None = found if known else receiver(system, operation.ref, asked=message)
+    cell: Cell | None = found if known else system.receiver(operation.ref, asked=message)
     if cell is None:
         raise OperationFailed(system.nobody(operation.ref, message))
     timeout, options = operation.time_limit, operation.options
@@ -95,7 +93,7 @@ def _ask(operation: ops.Ask[Any, Any], fiber: Fiber) -> Any:
 def _tell(operation: ops.Tell, fiber: Fiber) -> Any:
     """Send a message; if the mailbox makes the sender wait, room resumes the fiber."""
     system, message = fiber.owner.system, operation.message
-    cell = receiver(system, operation.ref)
+    cell = system.receiver(operation.ref)
     if cell is None:
         system.tell_nobody(operation.ref, message)
     elif cell.send(message, operation.options, fiber) is not None:
@@ -125,7 +123,7 @@ def _its_actor(ref: ActorRef[Any], system: System) -> Cell | None:
 
     An actor of another system is an error.
     """
-    cell, bound = known_cell(system, ref), cast("Any", binding_of(ref))
+    cell, bound = system.known_cell(ref), cast("Any", binding_of(ref))
     if cell is None and getattr(bound, "system", system) is not system and bound.state != STOPPED:
         raise RuntimeError(str(system.nobody(ref, None)))
     return cell
@@ -196,11 +194,7 @@ def _call(operation: ops.Call[Any], fiber: Fiber) -> Any:
 class _SpawnWait(replies.LifecycleWait):
     """Waits for the `on_started` of a new actor; if interrupted, for the actor's end."""
 
-    __slots__ = ("_leaving",)
-
-    def __init__(self, fiber: Fiber, target: Cell, message: Any) -> None:
-        super().__init__(fiber, target, message)
-        self._leaving = False
+    _leaving = False
 
     @override
     def set_result(self, value: Any) -> None:
@@ -217,12 +211,9 @@ class _SpawnWait(replies.LifecycleWait):
         self._take()
         self._leaving = True
         # When the actor has stopped, the interrupt goes on.
-        termination.when_stopped(
-            target,
-            replies.Callback(
-                lambda _: fiber.resume_as(Interrupted()), lambda: fiber.pending is not self
-            ),
-        )
+        goes_on = replies.Callback(lambda _: fiber.resume_as(Interrupted()))
+        goes_on.done = lambda: fiber.pending is not self
+        termination.when_stopped(target, goes_on)
         target.system.world.deliver(target, messages.unwanted(), urgent=True)
         return False
 
@@ -230,9 +221,9 @@ class _SpawnWait(replies.LifecycleWait):
 OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **ENGINE,
     # No operation: fibers call it with other arguments.
-    AtOnce: cast("Any", ephemeral_inline.ask_at_once),
+    AtOnce: cast("Any", ephemeral_ask.ask_at_once),
     ops.Ask: _ask,
-    ops.AskEphemeral: ephemeral_inline.ask,
+    ops.AskEphemeral: ephemeral_ask.ask,
     ops.Tell: _tell,
     ops.Stop: _stop,
     ops.Join: _join,
@@ -248,11 +239,11 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     ops.Log: lambda operation, fiber: log_line(operation, fiber.owner),
     ops.Call: _call,
     ops.Signal: receive_signal,
-    ephemeral_ask.StartChild: ephemeral_ask.start_child,
+    orchestration.StartChild: orchestration.start_child,
     **BECOMING,
     **STASHING,
     **termination.WATCHING,
-    **timers.SCHEDULING,
+    **SCHEDULING,
     **STREAMING,
     **SOURCES,
     **TOPICS,
@@ -260,21 +251,16 @@ OPERATIONS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
 """What each operation does in an actor system; the same for all systems."""
 
 
-def _nothing(_cell: Cell, _probe: object) -> Generator[Any, Any, None]:
-    """Do nothing."""
-    yield from ()
-
-
 REACTIONS: Final[dict[type[Any], Callable[[Cell, Any], Generator[Any, Any, Any]]]] = {
     messages.Start: instance.start,
-    messages.StopRequest: instance.stop,
+    messages.StopRequest: lambda cell, stop: instance.terminate(cell, stop.reason, stop.mode),
     messages.EndWork: instance.end_work,
     messages.Failure: supervision.handle_failure,
     messages.Restart: supervision.restart_with_others,
     messages.Continue: driver.go_on,
-    messages.Probe: _nothing,
+    messages.Probe: lambda cell, _: cell.finish(None),
     termination.DeathNotice: termination.tell_watcher,
-    timers.Tick: timers.take_tick,
+    Tick: take_tick,
     driver.Raised: driver.raise_again,
     snapshots.Errand: lambda cell, errand: errand.do(cell),
 }

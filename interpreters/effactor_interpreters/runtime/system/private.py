@@ -68,15 +68,8 @@ class PrivateSystem(System):
             raise
 
     @override
-    def create(
-        self,
-        parent: Cell | None,
-        factory: Any,
-        name: str | None,
-        how: Props = DEFAULT,
-        **options: Any,
-    ) -> Cell:
-        cell = super().create(parent, factory, name, how, **options)
+    def create(self, *args: Any, **options: Any) -> Cell:
+        cell = super().create(*args, **options)
         if self._root is None:
             self._root = cell
         return cell

@@ -16,13 +16,13 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import ref
 
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeVar
 
 from effactor import events
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._pool import Pool
-from effactor.actors._ref import ActorRef, Unbound, binding_of
+from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, NameTaken
@@ -30,17 +30,20 @@ from effactor.programs._operation import check_spawn, is_name, remote_address
 from effactor.topics._topic import subscription_of
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.actors.configured import configure_later, configured
-from effactor_interpreters.runtime.actors.missing import MissingActor
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.context.context import CellContext
-from effactor_interpreters.runtime.dispatch.driver import Driver
-from effactor_interpreters.runtime.lifecycle.instance import stop_is_coming
+from effactor_interpreters.runtime.dispatch.driver import make_driver
 from effactor_interpreters.runtime.lifecycle.supervision import Restarts
-from effactor_interpreters.runtime.lifecycle.termination import close, stop_idle, stopped, stopper
+from effactor_interpreters.runtime.lifecycle.termination import (
+    close,
+    end_back_off,
+    stop_idle,
+    stopped,
+    stopper,
+)
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
-from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.dead_letters import (
     NOBODY,
     UNSTARTED,
@@ -59,9 +62,8 @@ from effactor_interpreters.runtime.shutdown.phases import Shutdown
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._ref import Binding, StopManner
+    from effactor.actors._ref import StopManner
     from effactor.actors._spawn_options import Props
-    from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.system.system import System
@@ -99,8 +101,7 @@ class Names:
 
     def private(self) -> int:
         """Number a private system; no number is given twice."""
-        with self._lock:
-            return next(self._private)
+        return next(self._private)
 
 
 _FEW: Final = 20
@@ -115,16 +116,8 @@ _NEW: Final[Any] = object.__new__
 class Registry(Scheduler):
     """Keeps the living actors."""
 
-    def __init__(
-        self,
-        name: str,
-        world: World,
-        strategy: SupervisorStrategy,
-        dead_letters: int,
-        dead_letter_bytes: int,
-    ) -> None:
+    def __init__(self, name: str, world: World, dead_letters: int, dead_letter_bytes: int) -> None:
         super().__init__(name, world)
-        self.strategy = strategy  # of actors without a parent
         self.log: logging.Logger = _LOG
         self.cells: dict[str, Cell] = {}  # of the living actors, by path
         # Of the next actor's ref. Every freed name raises it, so that a new actor under an old
@@ -279,8 +272,8 @@ class Registry(Scheduler):
         # What the class has just made by `object.__new__` is new.
         if (kind is not factory or kind.__new__ is not _NEW) and hasattr(actor, "_cell"):
             raise TypeError(
-                f"spawn: {quoted(factory)} returned an actor that is already spawned; create a new "
-                "actor"
+                f"spawn: {quoted(factory)} returned an actor that is already spawned; it must "
+                "return a new actor"
             )
         if kind.__effactor_behavior__.incomplete:
             raise TypeError(kind.__effactor_behavior__.incomplete)
@@ -306,10 +299,7 @@ class Registry(Scheduler):
         """Who receives what is published, made when first needed."""
         raise NotImplementedError
 
-    @override
-    def make_driver(self) -> Driver:
-        """Make a driver."""
-        return Driver(self)
+    make_driver = make_driver
 
     def context_of(self, cell: Cell) -> CellContext:
         """Return what an actor sees as `self.context`."""
@@ -343,10 +333,6 @@ class Registry(Scheduler):
         """Whether the system was shut down and nothing is left of it."""
         return self.closing and not self.cells
 
-    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
-        """Return how a cell is supervised whose parent has no strategy, or which has none."""
-        return self.strategy
-
     def number(self, name: str) -> str:
         """Make a name unique among the system's children: `checkout` to `checkout#1`."""
         self._numbers[name] = n = self._numbers.get(name, 0) + 1
@@ -369,7 +355,9 @@ class Registry(Scheduler):
             cell.accept(StopRequest(mode, ""))
             return
         if mode == "graceful":
-            stop_is_coming(cell)
+            # An actor in a back-off does not read its mailbox, and no later restart is delayed.
+            cell.cold_state.leaving = True
+            end_back_off(cell)
         if not cell.closed or mode == "now":
             self.world.deliver(cell, StopRequest(mode, stopper(cell)), urgent=mode != "graceful")
 
@@ -431,32 +419,6 @@ class Registry(Scheduler):
         """List living actors' paths that look like *path*, best first."""
         wanted = self.relative(path)
         return tuple(difflib.get_close_matches(wanted, list(self.cells), n=3, cutoff=0.5))
-
-    def target(self, where: str, target: ActorRef[Any] | str) -> Binding | MissingActor:
-        """Find what a path, or a ref of any origin, names, for an ask or tell from outside.
-
-        Returns:
-            The actor's binding; if the actor does not exist, a binding that raises an error.
-
-        Raises:
-            ActorNotFound: If there is no actor at the path.
-        """
-        if isinstance(target, str):
-            return binding_of(self.reached(target))
-        if not isinstance(target, ActorRef):  # pyright: ignore[reportUnnecessaryIsInstance]
-            # A class, or an actor.
-            hint = ""
-            if callable(target) or hasattr(type(target), "on_receive"):
-                hint = "; spawn the actor first, and use the ref that spawn returns"
-            raise TypeError(
-                f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
-            )
-        bound = binding_of(target)
-        if not isinstance(bound, Unbound):
-            return bound
-        system = cast("System", self)
-        cell = self.find(target) if where == "stop" else receiver(system, target)
-        return cell or MissingActor(system, target)
 
     def nobody(self, ref: ActorRef[Any], message: Any) -> ActorStopped:
         """Make the error of an ask to a ref that names no living actor."""

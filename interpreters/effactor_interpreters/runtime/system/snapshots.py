@@ -18,16 +18,15 @@ from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
-from effactor_interpreters.fibers.signals import FATAL, note
+from effactor_interpreters.fibers.signals import note
 from effactor_interpreters.runtime.actors.pool import Worker
+from effactor_interpreters.runtime.lifecycle.instance import restore
 from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.replies import Callback
+from effactor_interpreters.runtime.messages.replies import Callback, reject
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.middleware import chain
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Callable, Coroutine, Generator
 
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -36,19 +35,17 @@ if TYPE_CHECKING:
 Unknown = Literal["fail", "skip"]
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Errand(SystemMessage):
     """Something to do between two messages, after all messages before it, in whatever order.
 
     It is done in the actor's driver, and returns the reply.
     """
 
-    __slots__ = ("_name", "do")
-
     behind_mail = True
 
-    def __init__(self, name: str, do: Callable[[Cell], Generator[Any, Any, Any]]) -> None:
-        self.do: Callable[[Cell], Generator[Any, Any, Any]] = do
-        self._name = name
+    _name: str
+    do: Callable[[Cell], Generator[Any, Any, Any]]
 
     @override
     def __repr__(self) -> str:
@@ -69,8 +66,6 @@ def _save_one(cell: Cell) -> Generator[Any, Any, Any]:
     try:
         # A copy, because the next message may change what the hook returned.
         return deepcopy((yield from cell.finish(cell.actor.save_state())))
-    except FATAL:
-        raise
     except Exception as error:
         return _NotSaved(error)
 
@@ -80,7 +75,7 @@ def _load_one(state: Any, cell: Cell) -> Generator[Any, Any, None]:
     if cell.leads is not None:
         yield from cell.leads.rest()
     yield from cell.finish(cell.actor.load_state(state))
-    yield from chain.restore(cell)  # what a persistent actor has stored is newer
+    yield from restore(cell)  # what a persistent actor has stored is newer
 
 
 _SAVE = Errand("save_state", _save_one)
@@ -92,15 +87,10 @@ def _give(cell: Cell, request: SystemMessage, reply: Any) -> None:
     deliver, question = cell.system.world.deliver, Question((request, reply))
     if isinstance(cell, Worker):
         # What the front handed out before it meets this, the worker has.
-        through = Callback(lambda _: deliver(cell, question), reply.done, partial(_fail, reply))
+        through = Callback(lambda _: deliver(cell, question), reply.done, partial(reject, reply))
         deliver(cell.router.front, Question((_BEHIND, through)))
     else:
         deliver(cell, question)
-
-
-def _fail(reply: asyncio.Future[Any], error: BaseException) -> None:
-    if not reply.done():
-        reply.set_exception(error)
 
 
 def save(system: System) -> Coroutine[Any, Any, dict[str, Any]]:

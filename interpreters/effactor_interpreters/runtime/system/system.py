@@ -8,46 +8,56 @@ import os
 import re
 import sys
 from contextvars import Context, ContextVar, copy_context
+from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, Never, cast
 
 from typing_extensions import override
 
 from effactor._arguments import check_type, count, seconds, waiting_time
 from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef, Binding, StopManner, Unbound, binding_of
 from effactor.actors._supervision import a_strategy
+from effactor.actors._virtual import ROOT
+from effactor.errors import ActorStopped, HandlerFailed
+from effactor.programs._operation import check_stop_mode
 from effactor.topics._broker import Broker
 from effactor_interpreters.fibers.carrying import Carrier, with_spans
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.signals import OperationFailed
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
 from effactor_interpreters.runtime.lifecycle.instance import DEFAULT_STRATEGY
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.scheduling.current_task import known_as
+from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
 from effactor_interpreters.runtime.system.registry import NAMELESS, Registry
-from effactor_interpreters.runtime.system.timers import Timers
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping
     from concurrent.futures import Executor
 
-    from effactor.actors._ref import ActorRef
+    from effactor.actors._envelope import SendOptions
     from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.fibers.spans import Tracer
     from effactor_interpreters.hosts.seam import Hosts
-    from effactor_interpreters.runtime.scheduling.run import Run
+    from effactor_interpreters.runtime.scheduling.scheduler import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.metrics import Metrics
     from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.runtime.world import Store, World
+    from effactor_interpreters.runtime.world import Store, Timer, World
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.values import Values
 
 _SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
 """What is meant for a server, even if it is misspelled. It may have a password."""
+
+_NO_ASK: Final = object()
 _HERE: ContextVar[System | None] = ContextVar("effactor_system", default=None)
 """The system of the innermost `async with`."""
 
@@ -57,10 +67,8 @@ def world_here(*, inline: bool = True) -> World:
 
     Without *inline* no idle actor handles asks on the sender's stack.
     """
-    try:
-        simulated: World | None = getattr(asyncio.get_running_loop(), "effactor_world", None)
-    except RuntimeError:
-        simulated = None
+    running = asyncio._get_running_loop()  # noqa: SLF001 - None is no error here
+    simulated: World | None = getattr(running, "effactor_world", None)
     if simulated is not None:
         return simulated
     # The one place where the runtime names a world: users write ActorSystem("bank")
@@ -89,18 +97,16 @@ class System(Registry):
         renames: Mapping[str, type[Any]] | None = None,
         propagate: Collection[ContextVar[Any]] = (),
     ) -> None:
-        is_text = name is None or isinstance(name, str)  # pyright: ignore[reportUnnecessaryIsInstance]
-        if not is_text or name == "" or "/" in (name or ""):
+        called: Any = NAMELESS if name is None else name
+        if not isinstance(called, str) or not called or "/" in called:
             raise ValueError(
                 f"ActorSystem: name must be a string without slashes, got {quoted(name)}"
             )
         a_strategy("ActorSystem: strategy", strategy)
-        if world is None:
-            world = world_here()
         count("ActorSystem", "dead_letters", dead_letters, 0, most=sys.maxsize)
         count("ActorSystem", "dead_letter_bytes", dead_letter_bytes, 0)
-        called = NAMELESS if name is None else name
-        super().__init__(called, world, strategy, dead_letters, dead_letter_bytes)
+        super().__init__(called, world or world_here(), dead_letters, dead_letter_bytes)
+        self.strategy = strategy  # of actors without a parent
         self.public: ActorSystem = public
         self.is_nameless: bool = name is None
         waiting_time("ActorSystem", ask_timeout, "ask_timeout")
@@ -114,10 +120,9 @@ class System(Registry):
         self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = OPERATIONS
         self.reactions = REACTIONS
         self.virtual_actors: VirtualActorRegistry | None = None
-        if broker is not None and not isinstance(broker, Broker):  # pyright: ignore[reportUnnecessaryIsInstance]
-            made = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
-            made = "; write RedisBroker(url)" if isinstance(broker, str) else made
-            raise TypeError(f"ActorSystem: broker must be a Broker, got {quoted(broker)}{made}")
+        hint = f"; write {broker.__name__}()" if isinstance(broker, type) else ""
+        hint = "; write RedisBroker(url)" if isinstance(broker, str) else hint
+        check_type("ActorSystem", "broker", broker, Broker | None, "a Broker", hint)
         self.given_broker = broker
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
@@ -216,6 +221,76 @@ class System(Registry):
         cell = self.local(path)
         return cell.ref if cell else await self.topics.remote_for(path).lookup(self, path)
 
+    def target(self, where: str, target: ActorRef[Any] | str) -> Binding | MissingActor:
+        """Find what a path, or a ref of any origin, names, for an ask or tell from outside.
+
+        Returns:
+            The actor's binding; if the actor does not exist, a binding that raises an error.
+
+        Raises:
+            ActorNotFound: If there is no actor at the path.
+        """
+        if isinstance(target, str):
+            return binding_of(self.reached(target))
+        if not isinstance(target, ActorRef):  # pyright: ignore[reportUnnecessaryIsInstance]
+            # A class, or an actor.
+            hint = ""
+            if callable(target) or hasattr(type(target), "on_receive"):
+                hint = "; spawn the actor first, and use the ref that spawn returns"
+            raise TypeError(
+                f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
+            )
+        bound = binding_of(target)
+        if not isinstance(bound, Unbound):
+            return bound
+        cell = self.find(target) if where == "stop" else self.receiver(target)
+        return cell or MissingActor(self, target)
+
+    def known_cell(self, ref: ActorRef[Any]) -> Cell | None:
+        """Find the actor that a ref names, also if it has stopped; None if there is none."""
+        bound: Any = binding_of(ref)
+        home = getattr(bound, "system", None)
+        # The actors of a private system are found through their refs only.
+        if home is self or (home is not None and home.is_private):
+            found: Cell = bound
+            return found
+        return self.find(ref)
+
+    def receiver(self, ref: ActorRef[Any], *, asked: object = _NO_ASK) -> Cell | None:
+        """Find whom a message goes to: as `known_cell`, or a virtual actor, made if need be.
+
+        If a program has *asked* a message, an error of the constructor is the failure of that ask.
+        """
+        if ref.incarnation is not None or not ref.path.startswith(ROOT):
+            return self.known_cell(ref)
+        try:
+            return self.activations.at(ref.path, binding_of(ref))
+        except Exception as error:
+            if asked is _NO_ASK:
+                raise
+            if isinstance(error, ActorStopped) or is_declared(asked, error):
+                raise OperationFailed(error) from None
+            # As if `on_started` had raised it: whether it is the constructor is no matter.
+            raise OperationFailed(HandlerFailed(f"/{self.name}{ref.path}", asked, error)) from None
+
+    def tell_late(self, ref: ActorRef[Any], message: object) -> None:
+        """Send a timer's message, which can neither wait for room nor learn that there is none.
+
+        If the receiver does not take it, it is a dead letter.
+        """
+        try:
+            cell = self.receiver(ref)
+            if cell is None:
+                self.tell_nobody(ref, message)
+            else:
+                cell.tell_nowait(message)
+        except Exception as error:
+            self.dead_letter(message, f"/{self.name}{ref.path}", str(error))
+
+    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
+        """Return how a cell is supervised whose parent has no strategy, or which has none."""
+        return self.strategy
+
     def forget_run(self, run: Run) -> None:
         """Take a run out that has ended."""
         del self.runs[run]
@@ -243,3 +318,76 @@ class System(Registry):
     def leave(self) -> None:
         """Let `here` return what it did before `enter`."""
         _HERE.set(self._outer)
+
+
+class Timers:
+    """The timers of a system that have neither fired nor been cancelled.
+
+    Each belongs to the actor whose program set it, or to the system if that was a run.
+    """
+
+    def __init__(self) -> None:
+        self._handles: dict[object, tuple[Cell | None, Timer]] = {}
+        self.owned: dict[Cell | None, dict[object, None]] = {}  # by owner
+
+    def __len__(self) -> int:
+        return len(self._handles)
+
+    def add(self, timer: object, owner: Cell | None, handle: Timer) -> None:
+        """Keep a timer that its user can cancel; *handle* is the world's timer behind it."""
+        self._handles[timer] = (owner, handle)
+        self.owned.setdefault(owner, {})[timer] = None
+
+    def remove(self, timer: object) -> bool:
+        """Forget a timer, which never fires from now on; return whether it was kept here."""
+        kept = self._handles.pop(timer, None)
+        if kept is None:
+            return False
+        owner, handle = kept
+        handle.cancel()
+        timers = self.owned[owner]
+        del timers[timer]
+        if not timers:
+            del self.owned[owner]
+        return True
+
+    def end(self, owner: Cell | None) -> None:
+        """Forget all timers of *owner*; None means the system."""
+        timers = self.owned.get(owner)
+        for timer in () if timers is None else tuple(timers):
+            self.remove(timer)
+
+
+@known_as("ActorRef")
+@dataclass(eq=False, repr=False, slots=True)
+class MissingActor:
+    """Has those methods of a cell that are called on the result of `System.target`."""
+
+    _system: System
+    _ref: ActorRef[Any]
+
+    async def ask(
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+    ) -> Never:
+        """Fail, because the actor does not exist."""
+        waiting_time("ask", timeout)
+        raise self._system.nobody(self._ref, message)
+
+    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+        """Make a dead letter of it."""
+        self._system.tell_nobody(self._ref, message)
+        await self._system.let_others_run()
+
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> ReplyStream:
+        """Fail, because the actor does not exist."""
+
+        def begin() -> Never:
+            raise self._system.nobody(self._ref, message)
+
+        return ReplyStream(begin)
+
+    async def stop(self, mode: StopManner) -> None:
+        """Do nothing: it has stopped."""
+        check_stop_mode("stop", mode)

@@ -29,8 +29,6 @@ class Messages(Pulled[Any]):
     In a consumer group, a message is acknowledged when the loop takes the next one.
     """
 
-    __slots__ = ("_source",)
-
     def __init__(self, source: Buffer | Membership) -> None:
         super().__init__()
         self._source = source
@@ -57,12 +55,8 @@ class Messages(Pulled[Any]):
         """Return what acknowledges all messages that have been taken so far."""
         return self._source.taken()
 
-    def leave(self) -> None:
-        """End the subscription."""
-        self._source.leave()
-
     @override
-    async def aclose(self) -> None:
+    def leave(self) -> None:
         """End the subscription."""
         self._source.leave()
 

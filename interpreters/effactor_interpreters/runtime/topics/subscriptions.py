@@ -17,13 +17,11 @@ from effactor.topics._topic import Topic, route
 from effactor_interpreters.brokers.memory import MemoryBroker
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.plain import PlainCell
-from effactor_interpreters.runtime.dispatch.awaitables import await_in_task
+from effactor_interpreters.runtime.dispatch.suspension import await_in_task
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages import dead_letters
-from effactor_interpreters.runtime.messages.addresses import receiver
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.topics.deliveries import Deliveries
-from effactor_interpreters.runtime.topics.group_consumer import GroupConsumer
+from effactor_interpreters.runtime.topics.deliveries import Deliveries, GroupConsumer
 from effactor_interpreters.runtime.topics.lanes import Lanes
 
 if TYPE_CHECKING:
@@ -35,6 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.remote.actors import RemoteActors
     from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.topics.messages import Buffer
 
     _TakeBack = Callable[[], None]
 
@@ -44,14 +43,6 @@ publisher waits, and no mailbox grows without a bound."""
 
 _MOST_ROUTES: Final = 1000
 _BUILTINS: Final = Codec()
-
-
-class Subscriber(Protocol):
-    """A loop outside of actors that has subscribed."""
-
-    def published(self, name: str, message: Any) -> None:
-        """Take a message of the topic of this name."""
-        ...
 
 
 class Loop(Protocol):
@@ -78,15 +69,13 @@ class Subscriptions:
         # By group and partition, of the last batch of a loop: its first id, its tries, and when.
         self.last_tries: Final[dict[tuple[str, int], tuple[str, int, float]]] = {}
         # Those without a group, each with what takes it back.
-        self._plain: dict[tuple[Subscription[Any], Cell | Subscriber], list[_TakeBack]] = {}
+        self._plain: dict[tuple[Subscription[Any], Cell | Buffer], list[_TakeBack]] = {}
         self._subscribers: set[Any] | None = None  # of these; None until it is needed
         # What `route` has returned, by topic; for senders that have subscribed, by both.
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
         self._lanes: dict[Subscription[Any], Lanes] = {}
-        self.groups: Final[
-            dict[tuple[str, str], None]
-        ] = {}  # topic and name of those it has joined
+        self.groups: Final[dict[tuple[str, str], None]] = {}  # it has joined: topic and name
         self.consuming: set[asyncio.Task[None]] = set()  # those that give messages to actors
         self._detach = [broker.attach(self)]
         self.remote: RemoteActors | None = None  # if the broker reaches actors of other processes
@@ -106,7 +95,7 @@ class Subscriptions:
             )
         return self.remote
 
-    def route(self, name: str, sender: Any = None) -> tuple[Cell | Subscriber, ...]:
+    def route(self, name: str, sender: Any = None) -> tuple[Cell | Buffer, ...]:
         """List who receives a message of the topic of this name, without a group."""
         if self._subscribers is None:
             self._subscribers = {subscriber for _, subscriber in self._plain}
@@ -198,7 +187,7 @@ class Subscriptions:
     def subscribe(
         self,
         subscription: Subscription[Any],
-        subscriber: Cell | Subscriber,
+        subscriber: Cell | Buffer,
         consumer: Callable[..., GroupConsumer] = GroupConsumer,
     ) -> None:
         """Let an actor, or code outside of actors, receive messages, until it ends.
@@ -221,7 +210,7 @@ class Subscriptions:
         self._plain[place] = ends
         self._changed()
 
-    def _check(self, topic: Topic[Any], subscriber: Cell | Subscriber) -> None:
+    def _check(self, topic: Topic[Any], subscriber: Cell | Buffer) -> None:
         """Refuse a topic that others use with another type, or whose messages find no handler."""
         known = self._topic(topic.name)
         if known is not None and known.type != topic.type:
@@ -239,7 +228,7 @@ class Subscriptions:
                         f"type of the topic {topic.name!r}"
                     )
 
-    def unsubscribe(self, subscription: Subscription[Any], subscriber: Cell | Subscriber) -> None:
+    def unsubscribe(self, subscription: Subscription[Any], subscriber: Cell | Buffer) -> None:
         """Take a subscription back, if there is one that is equal."""
         if (subscription, subscriber) in self._plain:
             for end in self._plain.pop((subscription, subscriber)):
@@ -335,7 +324,7 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
     """Let an actor receive messages of topics, or no longer."""
     owner, system, ref = fiber.owner, fiber.owner.system, operation.ref
     if ref is not None:
-        cell = receiver(system, ref)
+        cell = system.receiver(ref)
     elif isinstance(owner, Cell):
         cell = owner.front
     else:

@@ -22,11 +22,10 @@ from effactor.errors import ActiveElsewhere, ActorStopped
 from effactor_interpreters.fibers.signals import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import PATIENCE
-from effactor_interpreters.runtime.lifecycle.stop_policies import policy_of
-from effactor_interpreters.runtime.lifecycle.termination import close, stopped
+from effactor_interpreters.runtime.lifecycle.termination import close, policy_of, stopped
 from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import UNDELIVERED, Refusal, refuse
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, opened
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, in_envelope, opened
 from effactor_interpreters.runtime.messages.outcomes import as_raised
 from effactor_interpreters.runtime.messages.replies import (
     Callback,
@@ -43,7 +42,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from effactor.actors._actor import Actor
-    from effactor.actors._envelope import MessageKind
     from effactor.actors._spawn_options import Props, SpawnOptions
     from effactor.actors._supervision import AfterIdle
     from effactor.actors._virtual import RegistryStore
@@ -173,9 +171,7 @@ class Activation:
         if reply is not None and reply.done():
             return True
         if type(message) is not MessageEnvelope:
-            kind: MessageKind = "tell" if reply is None else "ask"
-            item = MessageEnvelope(cell, message, kind, None, None, None)
-            item.reply = reply
+            item = in_envelope(cell, message, reply)
         if self._failure is not None:
             self._fail(item)
         else:
@@ -271,8 +267,7 @@ class Activation:
                 system.dead_letter(message, error.address, str(refused), UNDELIVERED)
             return
         if reply is not None:
-            if not reply.done():
-                handler_failed(reply, as_raised(self.cell, message, error))
+            handler_failed(reply, as_raised(self.cell, message, error))
             return
         settle(item.under_way)
         self._lost += 1
@@ -373,7 +368,7 @@ class Activations:
         *bound* is the binding of the ref that has the path.
         """
         if type(bound) is Address:
-            return self.look(bound.where, bound.cls, VirtualId.at(path).id, bound.how).running()
+            return self.look("virtual", bound.cls, VirtualId.at(path).id, {}).running()
         try:
             name = VirtualId.at(path)
             kind = self.kinds[name.kind]

@@ -5,27 +5,48 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final, overload
 
-from effactor._arguments import check_type, number
+from effactor._arguments import check_type, count, number, waiting_time
 from effactor._quoting import quoted
+from effactor.actors import _envelope
 from effactor.actors._actor import Actor
+from effactor.actors._spawn_options import SpawnOptions
 from effactor.actors._supervision import AfterIdle
 from effactor.actors._virtual import RegistryStore, VirtualId, is_actor_class, name_of
+from effactor.programs._operation import check_options
+from effactor.programs._replies import CREDITS
+from effactor.programs._typevars import M, R, T
 from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.lifecycle.termination import joins_itself
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream, stream_to
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.sending import Messages
 
 if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from effactor.actors._envelope import SendOptions
+    from effactor.actors._message import Query
+    from effactor.actors._ref import ReplyIterator
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
+    from effactor_interpreters.runtime.streamed_replies.stream import Stream
 
 _Factory: TypeAlias = Callable[[], Actor[Any]]
 Actors: TypeAlias = Iterable[_Factory] | Mapping[type[Actor[Any]], _Factory]
 """Classes of virtual actors, or `partial` objects of them; or a function for each class."""
 
 _FORMS: Final = "like [Card], [partial(Card, gateway)] or {Card: lambda: Card(gateway)}"
+
+
+class Asking(_envelope.Asking, SpawnOptions, total=False):
+    """Keywords of the methods that ask, for their overloads."""
+
+
+class Streaming(Asking, total=False):
+    """Keywords of those that ask for a stream."""
+
+    credits: int
 
 
 def register(system: ActorSystem, where: str, actors: Actors) -> None:
@@ -44,7 +65,7 @@ def register(system: ActorSystem, where: str, actors: Actors) -> None:
 
 
 @final
-class VirtualActorRegistry(Messages):
+class VirtualActorRegistry:
     """Virtual actors: actors with a class and an id that start when they are needed.
 
     The first message for an id starts its actor. The stop policy of the actor, usually `AfterIdle`,
@@ -59,6 +80,7 @@ class VirtualActorRegistry(Messages):
     A persistent class has its persistent name there, in place of its module and its own name.
     In the path, `%` and `/` are written `%25` and `%2F`; `VirtualId.at(path)` decodes them. A ref
     belongs to one instance. To reach later instances too, use the registry or `virtual`.
+    Programs use the latter: `free_ask(virtual(Cart, "ada"), message)`.
 
     The actors get the context variables of the code that created the registry. A system has only
     one registry, which `VirtualActorRegistry.of(system)` returns.
@@ -109,7 +131,7 @@ class VirtualActorRegistry(Messages):
                 raise RuntimeError("VirtualActorRegistry: give store before the first message")
             store.serve(system)
         activations.store, activations.idle, activations.context = store, idle, copy_context()
-        super().__init__(activations)
+        self._activations = activations
         system_of(system).virtual_actors = self
 
     @staticmethod
@@ -129,6 +151,115 @@ class VirtualActorRegistry(Messages):
                 "VirtualActorRegistry(system)"
             )
         return registry
+
+    # A message may declare a reply or not: where overloads overlap, the first wins.
+    @overload
+    async def ask(
+        self, cls: type[Actor[M]], id: str, message: Query[M, R, Any], **how: Unpack[Asking]
+    ) -> R: ...
+    @overload
+    async def ask(self, cls: type[Actor[M]], id: str, message: M, **how: Unpack[Asking]) -> Any: ...
+    async def ask(
+        self,
+        cls: type[Actor[Any]],
+        id: str,  # noqa: A002
+        message: Any,
+        *,
+        timeout: float | None = None,
+        options: SendOptions | None = None,
+        **how: Unpack[SpawnOptions],
+    ) -> Any:
+        """Send a message to the actor of this class and id, and wait for its reply.
+
+        Args:
+            cls: The actor's class.
+            id: The id, a non-empty string.
+            message: The message; a `Message[R, E]` declares the type of the reply.
+            timeout: Seconds to wait for the reply, with the start of the actor; None for the
+                default of the system.
+            options: Headers, priority and the like, or None.
+            **how: Options for the start of the actor, see `SpawnOptions`. They have no effect if
+                the actor is already active.
+
+        Returns:
+            The reply.
+
+        Raises:
+            Exception: Any exception of the handler, the constructor or `on_started`.
+            ActorStopped: If the system shuts down, or the actor crashes before it replies.
+            TypeError: If an actor of another class that has the same name is active.
+        """
+        if options is not None:
+            check_options("ask", options)
+        cell = self._activations.look("ask", cls, id, how).running()
+        return await cell.ask(message, timeout=timeout, options=options)
+
+    async def tell(
+        self,
+        cls: type[Actor[M]],
+        id: str,  # noqa: A002
+        message: M,
+        *,
+        options: SendOptions | None = None,
+        **how: Unpack[SpawnOptions],
+    ) -> None:
+        """Send a message to the actor of this class and id.
+
+        The arguments are those of `ask`, without `timeout`. If the actor fails to start, the
+        message is a dead letter, and logged.
+
+        Raises:
+            ActorStopped: If the system shuts down.
+            MailboxFull: If its mailbox rejects the message.
+            AskLost: If the actor runs in another process, which has not confirmed the message.
+        """
+        if options is not None:
+            check_options("tell", options)
+        await self._activations.look("tell", cls, id, how).running().tell(message, options)
+
+    @overload
+    def ask_stream(
+        self,
+        cls: type[Actor[M]],
+        id: str,
+        message: Query[M, list[T], Any],
+        **how: Unpack[Streaming],
+    ) -> ReplyIterator[T]: ...
+    @overload
+    def ask_stream(
+        self, cls: type[Actor[M]], id: str, message: M, **how: Unpack[Streaming]
+    ) -> ReplyIterator[Any]: ...
+    def ask_stream(
+        self,
+        cls: type[Actor[Any]],
+        id: str,  # noqa: A002
+        message: Any,
+        *,
+        timeout: float | None = None,
+        credits: int = CREDITS,  # noqa: A002
+        options: SendOptions | None = None,
+        **how: Unpack[SpawnOptions],
+    ) -> ReplyIterator[Any]:
+        """Ask for the items of a handler that is an async generator, one by one.
+
+        The arguments are those of `ask`. A `Message[list[T]]` types the items as `T`; the timeout
+        is for each item; *credits* tells how many items the handler may be ahead.
+
+        Returns:
+            An async iterator, as of `ActorRef.ask_stream`. The message is sent when the
+            first item is asked for.
+        """
+        waiting_time("ask_stream", timeout)
+        if options is not None:
+            check_options("ask_stream", options)
+        ahead = count("ask_stream", "credits", credits)
+        name_of("ask_stream", cls, id)
+
+        def open_() -> Stream:
+            cell = self._activations.look("ask_stream", cls, id, how).running()
+            return stream_to(cell, message, timeout, ahead, options)
+
+        return ReplyStream(open_)
 
     async def deactivate(self, cls: type[Actor[Any]], id: str) -> None:  # noqa: A002
         """Stop a virtual actor, and wait until its `on_stopped` has ended.

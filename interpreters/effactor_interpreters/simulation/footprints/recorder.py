@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+from effactor_interpreters.runtime.scheduling.scheduler import Run, Scheduler
 from effactor_interpreters.runtime.scheduling.states import IDLE
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,

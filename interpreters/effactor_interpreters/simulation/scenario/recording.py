@@ -16,7 +16,7 @@ from effactor.programs._sending import (
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.signals import SUSPENDED, AtOnce
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.context.ephemeral_ask import StartChild
+from effactor_interpreters.runtime.context.orchestration import StartChild
 from effactor_interpreters.runtime.scheduling.states import STASHED
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity

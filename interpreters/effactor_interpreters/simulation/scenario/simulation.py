@@ -24,10 +24,10 @@ from effactor.programs._structure import a_program
 from effactor.programs._typevars import A, M
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.lifecycle.revival import can_revive
+from effactor_interpreters.runtime.lifecycle.instance import can_revive
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.scheduling.run import Run
+from effactor_interpreters.runtime.scheduling.scheduler import Run
 from effactor_interpreters.runtime.scheduling.states import STOPPED
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.simulation.faults.events import Cut, FaultState

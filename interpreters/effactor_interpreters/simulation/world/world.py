@@ -49,8 +49,7 @@ from effactor_interpreters.runtime.messages.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.run import Run
-from effactor_interpreters.runtime.scheduling.scheduler import elsewhere
+from effactor_interpreters.runtime.scheduling.scheduler import Run, elsewhere
 from effactor_interpreters.runtime.scheduling.states import IDLE, is_busy
 from effactor_interpreters.runtime.shutdown.gate import abandon
 from effactor_interpreters.runtime.system.registry import Names
