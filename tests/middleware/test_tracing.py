@@ -343,6 +343,20 @@ def test_virtual_and_ephemeral_actors_and_streamed_replies_are_connected(world: 
     ]
 
 
+def test_an_actor_that_schedules_itself_again_and_again_has_no_endless_trace(world: World) -> None:
+    class Poller(Actor[int]):
+        def on_receive(self, message: int) -> None:
+            if message:
+                self.context.schedule_once(1, message - 1)
+
+    async def body(system: ActorSystem, _: Traced) -> None:
+        await (await system.spawn(Poller)).ask(3)
+        await asyncio.sleep(9)
+
+    paths = traced_in(world, body).paths()
+    assert paths == ["handle int", "handle int", "request > handle int > handle int"]
+
+
 def test_an_actor_that_was_spawned_before_the_call_is_traced(world: World) -> None:
     traced = Traced()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import subprocess
 import sys
 from contextvars import ContextVar
@@ -200,6 +201,8 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
             await until(lambda: any(span.name == "before" for span in traced.spans))
             while "signal" not in str((await durable.status(run)).waits):  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
+            system.dump(text := io.StringIO())
+            assert f"the run {run!r} waits for signal approved for " in text.getvalue()
     assert ("run checkout", "UNSET", "abandoned") in traced.outcomes()
     REQUEST.set("unset")
     async with ActorSystem() as system:

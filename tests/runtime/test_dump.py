@@ -24,6 +24,7 @@ from effactor import (
     Program,
     free_ask,
     free_call,
+    free_signal,
     free_sleep,
     pool,
     program,
@@ -31,7 +32,7 @@ from effactor import (
     zip_,
 )
 from effactor.actors import MemoryMailbox
-from effactor.interpreters import Simulation, simulate
+from effactor.interpreters import Durable, Simulation, simulate
 
 LINES = Path(__file__).read_text(encoding="utf-8").splitlines()
 
@@ -58,8 +59,9 @@ class Get(Message[None]):
 
 class Locked(Actor[Any]):
     async def on_receive(self, message: Any) -> None:
-        async with (lock := asyncio.Lock()):
-            await lock.acquire()  # lock
+        async with (lock := asyncio.Lock()):  # noqa: SIM117
+            async with lock:  # lock
+                pass
 
 
 class Front(Actor[Any]):
@@ -151,6 +153,32 @@ def test_each_branch_and_fork_of_a_program_has_its_line_and_its_time(who: str) -
     assert re.search(rf"{name}the end of a sleep of 50 s for 5.0 s", text)
     assert f"a task waits for Event.wait() {at('event')} log_in\n" in text
     assert "hunter2" not in text
+
+
+@program
+def saga(password: str) -> Do[None, Any]:
+    yield from free_sleep(10)
+    yield from zip_(free_signal("paid"), free_call(log_in, password).named("login"))  # saga
+
+
+def test_a_durable_run_has_its_id_its_lines_and_the_time_since_before_its_resume() -> None:
+    async def scenario() -> tuple[str, str]:
+        async with ActorSystem() as system, Durable(system, "shop.db", [saga]) as durable:
+            await durable.start(saga("hunter2"), id="order-7")
+            await asyncio.sleep(30)
+        async with ActorSystem() as system:
+            async with Durable(system, "shop.db", [saga]):
+                await asyncio.sleep(100)
+                text = dumped(system)
+            return text, dumped(system)
+
+    found: Any = simulate(scenario).value
+    text, after = found
+    run, rest = "the run 'order-7'", rf"for 120.0 s {at('saga')} saga\n"
+    assert re.search(rf"{run}.* waits for signal paid {rest}", text)
+    assert re.search(rf"{run} \(.*login.* waits for call log_in {rest}", text)
+    assert "hunter2" not in text
+    assert run not in after
 
 
 async def test_pools_overlapping_handlers_and_full_mailboxes_are_shown(system: ActorSystem) -> None:

@@ -101,9 +101,8 @@ def test_what_a_handler_sets_does_not_reach_the_next_message(world: World) -> No
             "unset",
             "kept",
         ]
-        if system_of(system).native:  # a real task cannot change its context within a turn
-            asks = [ref.ask_nowait(each) for each in (1, "set", "now")]
-            assert await asyncio.gather(*asks) == ["unset", "its own", "unset"]
+        asks = [ref.ask_nowait(each) for each in (1, "set", "now")]  # in one turn
+        assert await asyncio.gather(*asks) == ["unset", "its own", "unset"]
 
     run(world, body)
 

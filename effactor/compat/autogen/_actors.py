@@ -340,8 +340,9 @@ class Actors:
         if agent is None or not self._may_be_plain or getattr(agent, "may_wait", True):
             host: Any = partial(OverlappingHost, *arguments)  # a factory in place of a class
             return Activation(virtual, name, host, self._props).running()
-        path = name.path.removeprefix("/")
-        cell = virtual.system.create(None, partial(AgentHost, *arguments), path)
+        host, path = partial(AgentHost, *arguments), name.path.removeprefix("/")
+        # Without the context variables of the request that happens to be the first.
+        cell = virtual.context.copy().run(virtual.system.create, None, host, path)
         cell.variables.run(HANDLING.set, agent_id)
         self._plain[agent_id] = cell
         return cell

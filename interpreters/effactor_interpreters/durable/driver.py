@@ -149,6 +149,7 @@ class Driver:
             writes = None if is_resumed else log
             machine = Machine(self._run, self._programs, events, writes, self._system.carrier)
             self.machine, machine.log = machine, log
+            self._system.machines[machine] = self._programs
             events.clear()  # a run that waits for weeks must not keep its history in memory
             try:
                 due = machine.next_due() or math.inf

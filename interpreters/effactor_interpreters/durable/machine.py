@@ -221,17 +221,17 @@ class Machine(Contents):
         kind = class_of(operation)
         if kind in STEPS:
             name, arguments = STEPS[kind](operation, self._values.name)
-            key = self._keep(f"{name} {self._values.digest(arguments)}", request)
+            key = self._keep(request, name, f" {self._values.digest(arguments)}")
             self.new[key] = request
             if self._carrier is not None:
                 self.traces[key] = self._carrier.headers()
         elif kind is environment.Sleep:
-            key = self._keep(f"timer {float(operation.seconds)} s @{self.position}", request)
+            key = self._keep(request, f"timer {float(operation.seconds)} s", f" @{self.position}")
             self._counts["timers"] += 1
             due = self._now + operation.seconds
             heapq.heappush(self._timers, (due, self._counts["timers"], key))
         elif kind is Signal:
-            self._keep(f"signal {operation.name}", request)
+            self._keep(request, f"signal {operation.name}")
             self._deliver(operation.name)
         elif kind is environment.Now:
             request.answer(datetime.fromtimestamp(self._now, UTC))
@@ -259,9 +259,9 @@ class Machine(Contents):
         text = f"{self.seed}/{self._numbered(name)}"
         return int.from_bytes(blake2b(text.encode(), digest_size=16).digest())
 
-    def _keep(self, name: str, request: Request) -> str:
-        key = self._numbered(name)
-        self._open[name][key] = request
+    def _keep(self, request: Request, what: str, detail: str = "") -> str:
+        key = self._numbered(name := what + detail)
+        self._open[name][key], request.began = request, (what, self._now)
         request.on_withdraw = partial(self._withdraw, name, key)
         return key
 

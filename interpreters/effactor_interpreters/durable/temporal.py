@@ -16,7 +16,6 @@ from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, final
-from weakref import WeakSet
 
 from temporalio import activity, workflow
 from temporalio.api.workflowservice import v1 as service
@@ -86,7 +85,7 @@ class Temporal:
         self._host, self._namespace, self._queue = parts
         self._path = f"temporal://{'/'.join(parts)}"
         self._system, self._values, travel = system, programs.values, Travel(programs)
-        own = {"programs": programs, "travel": travel, "system": system, "traced": WeakSet[Any]()}
+        own = {"programs": programs, "travel": travel, "system": system}
         subclass = type("Run", (Run,), own | {"__module__": Run.__module__})
         self.workflow: type[Run] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
 
@@ -153,8 +152,9 @@ class Temporal:
         finally:
             with suppress(TimeoutError):  # without its server, a worker does not end
                 await asyncio.wait_for(worker.shutdown(), PATIENCE / 2)
-            for machine in list(self.workflow.traced) if running.done() else ():
-                machine.close()  # which ends its spans: the worker leaves it to the collector
+            for machine in self._system.open_machines() if running.done() else ():
+                if self._system.machines[machine] is self.workflow.programs:
+                    machine.close()  # which ends its spans: the worker leaves it to the collector
             if error := "it does not end" if running.cancel() else running.exception():
                 LOG.error("the worker of %s has failed: %r; other workers go on", self._path, error)
 

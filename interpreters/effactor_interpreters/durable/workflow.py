@@ -22,7 +22,6 @@ from collections.abc import Callable, Sequence
 from datetime import timedelta
 from functools import partial
 from typing import ClassVar, Final
-from weakref import WeakSet
 
 from temporalio import activity, workflow
 from temporalio.api.common.v1 import Payload
@@ -101,7 +100,6 @@ class Run:
     programs: ClassVar[Programs]
     travel: ClassVar[Travel]
     system: ClassVar[System]
-    traced: ClassVar[WeakSet[Machine]]  # those that may have open spans
 
     def __init__(self) -> None:
         self._run = workflow.info().workflow_id
@@ -158,8 +156,7 @@ class Run:
                     overdue = event.kind == "alarm"
                     for each in machine.take_overdue(workflow.time()) if overdue else [event]:
                         machine.feed(each._replace(at=workflow.time()))
-                if self.system.carrier.tracer is not None:
-                    _once(self.traced.add, machine)
+                _once(self.system.machines.update, {machine: self.programs})
                 self._start_steps(machine)
                 self._set_alarm(machine.next_due())
                 if machine.outcome is not None and not self._steps and not self._events:

@@ -92,6 +92,17 @@ class Carrier:
         """Return a function that runs later with the current values."""
         return partial(copy_context().run, function) if self else function
 
+    def for_timer(self, function: Callable[..., A]) -> Callable[..., A]:
+        """Do the same. A timer that a timer has caused begins a new trace.
+
+        Otherwise, an actor that schedules its own next message would have one trace without end.
+        """
+        if self.tracer is None:
+            return self.bound(function)
+        now, mark = self.tracer.variable.get(), {"effactor.timer": True}
+        with using({self.tracer.variable: type(now)(mark if mark.keys() & now else now | mark)}):
+            return self.bound(function)
+
     def headers(self, values: Carried | None = None) -> dict[str, str]:
         """Return the headers that continue the trace of *values*, or the current one."""
         found: dict[str, str] = {}
@@ -104,7 +115,8 @@ class Carrier:
         if (tracer := self.tracer) is None:
             return values or {}
         values = {tracer.variable: tracer.blank} | (values or {})
-        texts = {name: _text(it) for name, it in headers.items() if isinstance(it, str | bytes)}
+        texts = {k: it.decode(errors="replace") for k, it in headers.items() if type(it) is bytes}
+        texts |= {k: it for k, it in headers.items() if isinstance(it, str)}
         return values | {tracer.variable: tracer.propagate.extract(texts, values[tracer.variable])}
 
     def fiber(self, table: Any, owner: Any, **fields: Any) -> Fiber:
@@ -112,10 +124,6 @@ class Carrier:
         made = CarryingFiber(table, owner)
         vars(made).update({"carrier": self, "values": self.capture()} | fields)
         return made
-
-
-def _text(value: str | bytes) -> str:
-    return value if isinstance(value, str) else value.decode(errors="replace")
 
 
 @contextmanager
@@ -150,15 +158,14 @@ def _named(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
     return Fiber.entries[Named](fiber, node, fiber.in_span(frames, node.name))
 
 
+_WITH_SPANS: Final[Entries] = {Named: _named, Retry: _attempts, _Attempt: _attempt}
+
+
 @final
 class CarryingFiber(Fiber):
     """A fiber with its own values. It has spans for its program, named parts and attempts."""
 
-    entries: ClassVar[Entries] = Fiber.entries | {
-        Named: _named,
-        Retry: _attempts,
-        _Attempt: _attempt,
-    }
+    entries: ClassVar[Entries] = Fiber.entries | _WITH_SPANS
 
     carrier: Carrier
     values: Carried | None  # None while it runs, and they are set
@@ -176,8 +183,7 @@ class CarryingFiber(Fiber):
 
     def in_span(self, frames: Frame, name: str, **facts: Any) -> Frame:
         """Begin a span, which ends with the frame that this adds."""
-        tracer = self.carrier.tracer
-        if tracer is None or self.is_replayed():
+        if (tracer := self.carrier.tracer) is None or self.is_replayed():
             return frames
         return SPAN, Span(tracer, name, **facts), frames
 
@@ -237,8 +243,7 @@ def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], A
     """Return a table whose asks, calls and publications have spans."""
 
     def perform(operation: Any, fiber: CarryingFiber) -> Any:
-        kind = class_of(operation)
-        actor = operation.ref.path if kind is Ask else None
+        actor = operation.ref.path if (kind := class_of(operation)) is Ask else None
         span = Span(tracer, *_SPANNED[kind](operation), actor=actor, step=current_key.get())
         try:
             result = table[kind](operation, fiber)

@@ -50,6 +50,8 @@ class Request:
             cancel the work for the result. Its exceptions are logged.
     """
 
+    began: tuple[str, float] | None = None  #: :meta private:
+
     def __init__(self, stepping: _Stepper, operation: Any, settle: Callable[[Any], object]) -> None:
         self.operation: Any = operation
         self.is_open: bool = True

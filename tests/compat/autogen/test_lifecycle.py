@@ -6,6 +6,7 @@ import asyncio
 import functools
 import warnings
 from collections.abc import Mapping
+from contextvars import ContextVar
 from typing import Any, cast
 
 import pytest
@@ -378,3 +379,24 @@ async def test_a_decorator_above_a_handler_is_called(world: World) -> None:
     assert await engine.send_message(1, AgentId("one", "default")) == 2
     assert calls == ["logged"]
     await engine.close()
+
+
+def test_an_agent_does_not_keep_the_context_variables_of_its_first_sender(world: World) -> None:
+    request = ContextVar("request", default="unset")
+
+    class Witness(RoutedAgent):
+        @message_handler
+        async def note(self, message: str, ctx: MessageContext) -> str:
+            return request.get()
+
+    async def body(_: object) -> list[object]:
+        engine, seen = LocalAgentEngine(), list[object]()
+        await Witness.register(engine, "witness", lambda: Witness("a witness"))
+        engine.start()
+        for name in ("first", "second"):
+            request.set(name)
+            seen.append(await engine.send_message("?", AgentId("witness", "default")))
+        await engine.close()
+        return seen
+
+    assert world.run(body) == ["unset", "unset"]

@@ -255,7 +255,7 @@ def _tell_once(
             system.tell_late(ref, message)
 
     what = f"schedule_once of {type(message).__name__} to {ref.path}"
-    handle = system.world.call_later(operation.delay, system.carrier.bound(fire), what)
+    handle = system.world.call_later(operation.delay, system.carrier.for_timer(fire), what)
     system.timers.add(timer, getattr(sender, "front", None), handle)  # a run has none
 
 

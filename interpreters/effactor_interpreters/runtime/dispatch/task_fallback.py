@@ -90,7 +90,8 @@ def _with_futures(cell: Cell, driver: TaskDriver, turn: Any) -> Generator[Any, A
         system, limited = cell.system, cell.system.limited
         system.limit(driver.limited)
         try:
-            waited = turn.send(None) if error is None else turn.throw(error)
+            # Not in the task's own context: the cell may get another between two messages.
+            waited = cell.variables.run(turn.send if error is None else turn.throw, error)
         except StopIteration:
             return
         finally:
@@ -137,5 +138,5 @@ def process_in_task(cell: Cell, inbox: Any) -> None:
 
     cell.driver = driver
     loop = cell.system.loop
-    driver.task = loop.create_task(turn(), name=cell.ref.path, context=cell.variables)
+    driver.task = loop.create_task(turn(), name=cell.ref.path, context=cell.variables.copy())
     cell.system.has_turn(driver.task, cell)

@@ -198,9 +198,9 @@ class ActorSystem:
     def dump(self, file: TextIO | None = None) -> None:
         """Print who waits for whom, for how long and at which line, and the longest mailboxes.
 
-        It lists handlers, the branches of programs, and the tasks of the event loop, the longest
-        wait first. Idle actors are only counted. For each line of code at most five waits are
-        shown. Messages appear by their class, and calls without their arguments.
+        It lists handlers, the branches of programs and durable runs, and the tasks of the event
+        loop, the longest wait first. Idle actors are only counted. For each line of code at most
+        five waits are shown. Messages appear by their class, and calls without their arguments.
 
         It changes nothing, and may be called from any thread. From another thread it also tells
         which line the event loop runs. Under `serve`, the signal SIGUSR1 prints the same.

@@ -6,7 +6,8 @@ which a wait begins, so an ask that need not wait pays nothing.
 Invariants:
 
 * It only reads, and copies each collection before it iterates. So it may run in a signal handler
-  and in another thread, and does not change a simulation.
+  and in another thread, and does not change a simulation. (For durable runs it reads the time of
+  day, at which a simulated fault of clocks may begin.)
 * Its length depends on the number of lines at which code waits, not on the number of actors. So a
   thousand askers do not push out the one handler that they wait for.
 * It shows no values: messages appear by their class, and calls without their arguments.
@@ -66,10 +67,8 @@ def dump(system: System, running: FrameType | None = None) -> str:
 
 def _rows(system: System, cells: list[Cell], running: FrameType | None) -> Iterator[_Row]:
     threads = sys._current_frames()  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-    if get_ident() != system.thread:
-        running = threads.get(system.thread)
-    here = _place(_stack(running))
-    if here:
+    running = running if get_ident() == system.thread else threads.get(system.thread)
+    if here := _place(_stack(running)):
         yield "the event loop runs", here, None
     routees = [each for cell in cells if cell.leads is not None for each in [*cell.leads.routees]]
     for cell in dict.fromkeys([*cells, *routees]):
@@ -79,10 +78,12 @@ def _rows(system: System, cells: list[Cell], running: FrameType | None) -> Itera
             yield from _handler(cell, driver, threads)
     for run in list(system.runs):
         yield from _program(f"the program {name_of(run.program)}", run.fiber, [])
+    for machine in system.open_machines():
+        ahead = system.world.now().timestamp() - system.world.clock()
+        yield from _program(f"the run {machine._run!r}", machine._stepping._fiber, [], ahead)  # noqa: SLF001
     for task in () if system.loop is None else asyncio.all_tasks(system.loop):
         frames = list(frames_of(task.get_coro()))
-        is_turn = system.turns is not None and task in system.turns
-        if getattr(task, "_fut_waiter", None) is not None and not is_turn:
+        if getattr(task, "_fut_waiter", None) is not None and task not in (system.turns or ()):
             what, since = _ask_in(frames)
             if (place := _place(frames)) or what:
                 yield f"a task waits for {what or _call_in(frames)}", place, since
@@ -109,8 +110,11 @@ def _runs(stack: list[FrameType], work: object) -> bool:
     return any(getattr(item, "future", None) is work for item in items)
 
 
-def _program(who: str, root: Fiber, around: list[FrameType]) -> Iterator[_Row]:
-    """List the waits of all branches and forks; one without a do-block has its parent's line."""
+def _program(who: str, root: Fiber, around: list[FrameType], ahead: float = 0) -> Iterator[_Row]:
+    """List the waits of all branches and forks; one without a do-block has its parent's line.
+
+    A request of a durable run has its name and its journal's time, which is *ahead* of the clock.
+    """
     left = [(root, around)]
     for fiber, outer in left:
         frames, rest, pending = list["FrameType"](), fiber.frames, fiber.pending
@@ -121,10 +125,10 @@ def _program(who: str, root: Fiber, around: list[FrameType]) -> Iterator[_Row]:
         forks = [member.fiber for scope in fiber.scopes() for member in [*scope.members]]
         left += [(each, frames) for each in dict.fromkeys([*branches, *forks])]
         if pending is not None and not branches:
-            what = pending.describe()
+            what, since = getattr(pending, "began", None) or (pending.describe(), fiber.since)
             what = what.partition("(")[0] if type(pending) is Calling else what
             part = f" ({', '.join(fiber.within[-2:])})" if fiber.within else ""
-            yield f"{who}{part} waits for {what}", _place(frames), fiber.since
+            yield f"{who}{part} waits for {what}", _place(frames), since and since - ahead
 
 
 def _stack(frame: FrameType | None) -> list[FrameType]:
@@ -149,7 +153,8 @@ def _call_in(frames: list[FrameType]) -> str:
     """Name the function that the user's code awaits, such as `Lock.acquire()`."""
     frame = _innermost(frames)
     called = frames[-1:] if frame is None else frames[frames.index(frame) + 1 :]
-    return f"{called[0].f_code.co_qualname}()" if called else "a future"
+    names = [f"{it.f_code.co_qualname}()" for it in called]
+    return min(names, key=lambda it: it.startswith("_"), default="a future")  # `async with lock`
 
 
 def _ask_in(frames: list[FrameType]) -> tuple[str, float | None]:

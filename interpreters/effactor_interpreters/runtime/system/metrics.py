@@ -64,12 +64,14 @@ class Metrics:
         kinds = (Delivered, Replied, HandlerRaised, Dropped, Restarted, DeadLettered)
         self.listener: Final = system.events.subscribe(self._hear, *kinds)
         _ON[id(self)] = system.metrics = self
+        self.listener.at_end = self.end
 
     def end(self) -> None:
-        """Stop measuring. A second call does nothing."""
+        """Stop measuring, and making spans. A second call does nothing."""
         self._system.events.unsubscribe(self.listener)
         if _ON.pop(id(self), None):
             self._system.metrics = None
+            self._system.trace_with(None)
         if self._task is not None:
             self._task.cancel()
 
@@ -143,9 +145,8 @@ class Metrics:
 
 def _type_of(cell: Cell) -> str:
     """Name the class of an actor; for a pool, that of its workers."""
-    if type(cell.actor) is PoolFront:
-        cell = next(iter(list(cell.children.values())), cell)
-    return type(cell.actor).__name__
+    workers = list(cell.children.values()) if type(cell.actor) is PoolFront else []
+    return type((workers[0] if workers else cell).actor).__name__
 
 
 def _observe(name: str, provider: MeterProvider | None, _options: object) -> Iterator[Observation]:

@@ -11,6 +11,7 @@ from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Never, cast
+from weakref import WeakKeyDictionary
 
 from typing_extensions import override
 
@@ -132,12 +133,17 @@ class System(Registry):
             _ = self.values  # which checks them
         self.metrics: Metrics | None = None
         self.run_counters: list[Callable[[], Awaitable[dict[str, int]]]] = []  # of open `Durable`s
+        self.machines: WeakKeyDictionary[Any, object] = WeakKeyDictionary()  # of durable runs
         self.stores_before: list[Store | None] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
         self.carrier = Carrier(propagate)
         self.trace_with(None)
         if store is not None:
             self.store = self.store_at("ActorSystem", store)
+
+    def open_machines(self) -> list[Any]:
+        """List the keys of `machines`, in any thread. Their values tell whose they are."""
+        return [it for known in self.machines.keyrefs() if (it := known()) is not None]
 
     def trace_with(self, tracer: Tracer | None) -> None:
         """Make spans with a tracer from now on; or none."""

@@ -33,7 +33,7 @@ def trace_messages(
     will not go on in this process. A success has no outcome.
 
     Args:
-        system: The actor system.
+        system: The actor system; for an `AgentSystem`, its `actor_system`.
         tracer_provider: Makes the tracer; None for OpenTelemetry's global one.
         meter_provider: Makes the meter; None for OpenTelemetry's global one. The guide on
             observability lists the metrics.
@@ -51,12 +51,5 @@ def trace_messages(
     from effactor_interpreters.runtime.system.metrics import Metrics  # which needs the extra
 
     metrics = Metrics(inner, meter_provider)
-
-    def end() -> None:
-        metrics.end()
-        if inner.carrier.tracer is tracer:
-            inner.trace_with(None)
-
     inner.trace_with(tracer)
-    metrics.listener.at_end = end
     return metrics.listener
