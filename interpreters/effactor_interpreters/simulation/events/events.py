@@ -127,9 +127,11 @@ class Delivery(Event):
         urgent: bool = False,
     ) -> None:
         # Not by the class above: each message is one of these.
-        step, seq, self.key = place
-        self.order, self.source, self.target = (-step, seq), source, cell.ref.path
-        self.subject = message.message if type(message) is MessageEnvelope else message
+        self.order: tuple[int, int] = (-place[0], place[1])
+        self.key: Key = place[2]
+        self.source: str = source
+        self.target: str = cell.ref.path
+        self.subject: Any = message.message if type(message) is MessageEnvelope else message
         self.cell: Cell = cell
         self.item: Any = message
         self.reply: Any = reply
@@ -248,8 +250,9 @@ class Taking(Delivery):
         cell: Any = self.cell
         if self.item is None:
             self._taken = cell.queue.popleft()
-            message, self.reply = opened(self._taken)
-            self.subject = message.message if type(message) is MessageEnvelope else message
+            message, reply = opened(self._taken)
+            self.reply: Any = reply
+            self.subject: Any = message.message if type(message) is MessageEnvelope else message
         else:
             self._taken = cell.queue.take(self.item)
 

@@ -72,7 +72,7 @@ class Portfolio(Strategy):
             who = "p"
         self._member = self._members[who]
         proposal = self._member.propose()
-        self.independent = self._member.independent
+        self.independent: bool = self._member.independent
         return proposal
 
     @override
@@ -80,8 +80,8 @@ class Portfolio(Strategy):
         """Tell the member that proposed."""
         self._drew = self._drew or run.drew
         self._member.observe(run)
-        self.exhausted = self._systematic.exhausted and not self._drew
-        self.bound = self._systematic.bound
+        self.exhausted: bool = self._systematic.exhausted and not self._drew
+        self.bound: int | None = self._systematic.bound
         if self._turn == 0:
             self._chains.observe(run)  # measured by the default order
 

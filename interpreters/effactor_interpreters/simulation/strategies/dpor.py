@@ -328,13 +328,13 @@ class PartialOrderReduction(Strategy):
     def _go_on(self) -> None:
         """Begin a search with the next bound, if this one has cut something off and one is left."""
         if not self._is_cut:
-            self.shared = tuple(
+            self.shared: tuple[str, ...] = tuple(
                 f"{', '.join(paths)} share a {kind}"
                 for begin, *rest in sorted(self._surveyed)
                 if begin == SHARED
                 for kind, *paths in [rest]
             )
-            self.exhausted = not (self._is_partial or self.shared)
+            self.exhausted: bool = not (self._is_partial or self.shared)
             self._is_over = True
         elif self._bounds:
             self._begin()

@@ -150,7 +150,7 @@ class Deviations(Strategy):
             following = next(self._queue[0], None)
             if following is not None:
                 if len(following) > len(current):
-                    self.bound = len(current)
+                    self.bound: int | None = len(current)
                 self._current = following
                 return
             self._queue.popleft()
@@ -179,7 +179,7 @@ class Sampling(Strategy):
     def propose(self) -> Proposal:
         """Propose the next run."""
         self._runs += 1
-        self.independent = self._runs >= self._measured
+        self.independent: bool = self._runs >= self._measured
         if self._runs == 0:
             return Proposal(default, 0)
         return Proposal(self.sample(self._runs), self._runs)
@@ -188,7 +188,7 @@ class Sampling(Strategy):
     def observe(self, run: RecordedChoices) -> None:
         """Notice a run without choices and without chance: it is the only one."""
         if self._runs <= 0:
-            self.exhausted = not run.widths and not run.drew
+            self.exhausted: bool = not run.widths and not run.drew
 
 
 class Random(Sampling):
