@@ -15,10 +15,12 @@ import pytest
 from redis_servers import VirtualTime, new_prefix
 from worlds import ImpatientLoop
 
+from effactor import ActorSystem
 from effactor.errors import AskTimeout, Unencodable
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamAgent, StreamT
+from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from worlds import World
@@ -396,3 +398,72 @@ def test_an_agent_goes_on_when_its_sink_is_full_and_loses_nothing(
         return heard
 
     assert run(scenario) == [list(range(15))]
+
+
+@pytest.mark.parametrize("number", [10, 12])
+def test_what_a_loop_has_read_is_given_up_only_for_an_event_that_needs_room(
+    run: Run, number: int
+) -> None:
+    async def scenario(connect: Connect) -> list[list[int]]:
+        async with App("viewer", broker=connect(capacity=10, overflow="reject")) as viewer:
+            orders = viewer.topic("orders")
+
+            async def look() -> None:
+                async for _ in orders.stream():
+                    pass
+
+            looking = asyncio.create_task(look())
+            for burst in (range(9), range(9, number)):
+                await asyncio.sleep(1)
+                await asyncio.gather(*(orders.send(value=value) for value in burst))
+            await asyncio.sleep(1)
+            looking.cancel()
+        app, heard = reading(connect(capacity=10), "late")
+        async with app:
+            await asyncio.sleep(1)
+        return heard
+
+    assert run(scenario) == [list(range(10)) if number == 10 else [9, 10, 11]]
+
+
+def test_a_group_with_another_number_of_partitions_hides_no_events_from_the_first_agent(
+    run: Run,
+) -> None:
+    async def scenario(connect: Connect) -> list[int]:
+        async with App("sender", broker=connect()) as sender:
+            for value in range(8):
+                await sender.topic("orders", partitions=4).send(value=value)
+        fewer = Subscription(topic("orders", int, partitions=2), group="plain")
+        async with ActorSystem(broker=connect()) as system, asyncio.timeout(5):
+            with pytest.raises(ValueError, match="has 4 partitions, not 2"):
+                await anext(system.messages(fewer))
+        app, [heard] = reading(connect(), "late")
+        async with app:
+            await asyncio.sleep(1)
+        return sorted(heard)
+
+    assert run(scenario) == list(range(8))
+
+
+@pytest.mark.redis_model
+@pytest.mark.parametrize("restorer", ["worker", "sender"])
+def test_an_agent_gets_what_was_sent_after_the_server_lost_its_group(restorer: str) -> None:
+    async def scenario() -> list[list[int]]:
+        server = RedisModel()
+        connect = partial(RedisBroker, server, capacity=10)
+        app, heard = reading(connect(), "works")
+        async with app, App("old", broker=connect()) as old, asyncio.timeout(200):
+            await old.topic("orders").send(value=0)
+            await asyncio.sleep(1)
+            server.do([b"DEL", b"effactor:topic:orders", b"effactor:topic:orders:0"])
+            async with App("new", broker=connect()) as new:  # which knows no group
+                await new.topic("orders").send(value=1)
+            if restorer == "worker":
+                await asyncio.sleep(60)
+            for value in range(2, 30):
+                await old.topic("orders").send(value=value)
+            await asyncio.sleep(60)
+        return heard
+
+    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        assert runner.run(scenario()) == [list(range(30))]

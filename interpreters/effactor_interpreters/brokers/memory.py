@@ -92,6 +92,8 @@ class MemoryBroker(Broker):
         if log is not None and self._overflow != "drop_oldest":
             number = log.number_for(topic, key, number)
             kept = log.partitions[number]
+            if log.awaits_agent:
+                log.forget(number, needs_room=True)
             if kept.senders or len(kept.messages) >= self.capacity:
                 if self._overflow == "reject":
                     raise MailboxFull(f"the topic {topic.name}", message, self.capacity)
@@ -135,6 +137,8 @@ class MemoryBroker(Broker):
                 kept[key] = message
         if (log := self._keeper(topic)) is not None:
             number = log.number_for(topic, key, number)
+            if log.awaits_agent:
+                log.forget(number, needs_room=True)
             log.add(number, message, key, carried)
             excess = len(log.partitions[number].messages) - self.capacity
             if excess > 0 and self._overflow == "drop_oldest":
@@ -344,15 +348,15 @@ class _Log:
         for number in range(len(self.partitions)):
             self.forget(number)
 
-    def forget(self, number: int) -> None:
+    def forget(self, number: int, *, needs_room: bool = False) -> None:
         """Forget the messages of a partition that all groups have acknowledged.
 
-        Those for the first agent stay, unless the partition is full and a group has read them.
+        Those for the first agent stay, unless a message needs their room and a group has read them.
         """
         kept, messages = self.partitions[number], self.partitions[number].messages
         if self.awaits_agent:
             is_read = any(it.began[number] <= kept.first for it in self.groups.values())
-            if len(messages) < self._capacity or not is_read:
+            if len(messages) < self._capacity or not (is_read and (needs_room or kept.senders)):
                 return
         acknowledged = [group.rules.acknowledged(number) for group in self.groups.values()]
         needed = min(acknowledged, default=kept.end)

@@ -209,15 +209,24 @@ local function tidy(topic)
   return state, now, state.groups[1] and settle(topic, state, now)
 end
 
--- Return a group. If it is new, it begins at `start`, or with the next message of each partition.
-local function group_of(topic, state, partitions, name, now, start)
-  if not state.groups[1] then state.partitions = tonumber(partitions) end
-  local _, group = find(state.groups, name)
-  if group or state.partitions ~= tonumber(partitions) then return group end
-  group = {name = name, members = {}, seen = now, has_changed = 1}
-  group.ends = name:sub(1, 1) == '~' and now + 60000 or nil
-  group.after, start = redis.call('HGET', key_of(topic), 'id'), not group.ends and start or '$'
+-- A negative number of partitions is only for a new topic: one that exists keeps its own.
+local function count_of(topic, partitions)
+  if partitions:sub(1, 1) ~= '-' then return partitions end
+  return redis.call('HGET', key_of(topic), 'partitions') or partitions:sub(2)
+end
+
+-- Return a group, or nothing if the topic has another number of partitions. A new group begins with
+-- the next message of each partition; a lasting one of an app, with the oldest.
+local function group_of(topic, state, declared, name, now)
+  local partitions, is_temporary = tonumber(count_of(topic, declared)), name:sub(1, 1) == '~'
+  local start = declared:sub(1, 1) == '-' and not is_temporary and '0' or '$'
   if start == '0' then redis.call('HDEL', key_of(topic), 'awaits') end
+  if not state.groups[1] then state.partitions = tonumber(count_of(topic, '-' .. partitions)) end
+  local _, group = find(state.groups, name)
+  if group or state.partitions ~= partitions then return group end
+  group = {name = name, members = {}, seen = now, has_changed = 1}
+  group.ends = is_temporary and now + 60000 or nil
+  group.after = redis.call('HGET', key_of(topic), 'id')
   state.groups[#state.groups + 1], state.since = group, state.since or now
   redis.call('SADD', prefix .. 'topics', topic)
   for number = 0, partitions - 1 do
@@ -228,27 +237,20 @@ local function group_of(topic, state, partitions, name, now, start)
   return group
 end
 
--- A negative number of partitions is only for a new topic: one that exists keeps its own.
-local function count_of(topic, partitions)
-  if partitions:sub(1, 1) ~= '-' then return partitions end
-  return redis.call('HGET', key_of(topic), 'partitions') or partitions:sub(2)
-end
-
--- Let groups begin; for the topic of an app, with its oldest entry. Return the field `groups`.
+-- Let groups begin. Return the field `groups`.
 function own.begin(topic, partitions, ...)
   local state, now = state_of(topic), math.floor(microseconds() / 1000)
-  local count, start = count_of(topic, partitions), partitions:sub(1, 1) == '-' and '0'
-  for _, name in ipairs({...}) do group_of(topic, state, count, name, now, start) end
+  for _, name in ipairs({...}) do group_of(topic, state, partitions, name, now) end
   return settle(topic, state, now)
 end
 
 -- Note that a member is "active" or "stuck", or that it "leaves" or "ends" its group. Return the
 -- number of partitions, the time, and its share.
 function own.attend(topic, partitions, name, member, how, span)
-  local state, time, partitions = state_of(topic), microseconds(), count_of(topic, partitions)
+  local state, time = state_of(topic), microseconds()
   local now = math.floor(time / 1000)
   local group, result = group_of(topic, state, partitions, name, now), {state.partitions, time}
-  if state.partitions ~= tonumber(partitions) then return result end
+  if state.partitions ~= tonumber(count_of(topic, partitions)) then return result end
   local index, before = find(group.members, member)
   local ends = (how == 'active' or how == 'stuck') and now + span or 0
   if index then table.remove(group.members, index) end
@@ -263,7 +265,7 @@ function own.attend(topic, partitions, name, member, how, span)
   group.ends = group.ends and now + span + member:match('%d+$')
   if how == 'ends' and not group.members[2] then group.ends = 0 end
   settle(topic, state, now)
-  for number = 0, partitions - 1 do
+  for number = 0, state.partitions - 1 do
     if holder(group, number, state.partitions) == member then result[#result + 1] = number end
   end
   return result
@@ -403,9 +405,9 @@ end
 -- groups, they begin again. Return the number of the entry that the caller itself gets, or '', or
 -- what is wrong; the message that was dropped, or ''; the group that holds a full partition back,
 -- or ''; and `groups` if it has changed.
-function own.publish(topic, partitions, partition, groups, key, message, sender, capacity, rule,
+function own.publish(topic, declared, partition, groups, key, message, sender, capacity, rule,
     retains)
-  partitions = count_of(topic, partitions)
+  local partitions = count_of(topic, declared)
   partition = string.format('%d', partition % partitions)
   local fields = {partition, 'id', 'wake:' .. partition, 'floor:' .. partition,
     'partitions', 'groups', 'quiet'}
@@ -413,7 +415,7 @@ function own.publish(topic, partitions, partition, groups, key, message, sender,
   if groups ~= '' and groups ~= at[6] then
     local known = cjson.decode(groups)
     if known[2] and known[1] ~= cjson.decode(at[6] or '[]')[1] then
-      own.begin(topic, partitions, unpack(known, 2))
+      own.begin(topic, declared, unpack(known, 2))
       at = redis.call('HMGET', key_of(topic), unpack(fields))
     end
   end
