@@ -26,8 +26,8 @@ class PydanticAgent(AgentActor[In, Out]):
     """An agent that runs an agent of pydantic-ai: `class Triage(PydanticAgent[str, Ticket])`.
 
     It needs `effactor[pydantic-ai]`. Subscribers of its task get the model's text as chunks, and
-    each call of a tool as progress: `{"tool": name, "args": arguments}`. A structured output comes
-    whole, at the end. Cancelling the task cancels the request to the model and the running tools.
+    each call of a tool as progress: `{"tool": name, "args": {...}}`. A structured output is parsed
+    at the end. Cancelling the task cancels the request to the model and the running tools.
     """
 
     agent: AbstractAgent[Any, Out]
@@ -84,12 +84,11 @@ class PydanticAgent(AgentActor[In, Out]):
         from pydantic_ai import RunCancelled
         from pydantic_ai.capabilities import ProcessEventStream
 
-        capabilities = [*options.pop("capabilities", ()), ProcessEventStream[Any](self._forward)]
+        own = ProcessEventStream[Any](self._forward)
         options = {"deps": self.deps, "infer_name": False, **options}
+        options["capabilities"] = [*(options.get("capabilities") or ()), own]
         try:
-            result: AgentRunResult[Out] = await self.agent.run(
-                prompt, capabilities=capabilities, **options
-            )
+            result: AgentRunResult[Out] = await self.agent.run(prompt, **options)
         except RunCancelled as error:
             if isinstance(error, TimeoutError):
                 raise
@@ -110,7 +109,7 @@ class PydanticAgent(AgentActor[In, Out]):
                 case messages.TextPartDelta(text) if text:
                     await self.emit_chunk(text)
                 case messages.FunctionToolCallEvent(part=call):
-                    await self.emit_progress({"tool": call.tool_name, "args": call.args})
+                    await self.emit_progress({"tool": call.tool_name, "args": call.args_as_dict()})
                 case _:
                     pass
             yield event

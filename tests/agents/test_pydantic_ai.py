@@ -100,11 +100,26 @@ async def test_tokens_are_chunks_and_the_agents_own_handler_gets_them_too() -> N
     assert own.count("part_delta") == 3
 
 
+async def test_the_arguments_of_a_tool_are_a_dict_also_if_the_provider_sends_json() -> None:
+    from pydantic_ai import Agent
+    from pydantic_ai.models.function import DeltaToolCall, FunctionModel
+
+    async def stream(messages: list[Any], _: object) -> AsyncGenerator[Any]:
+        yield {0: DeltaToolCall("look_up", '{"number": 7}')} if len(messages) == 1 else "Found"
+
+    async def look_up(number: int) -> int:
+        return number
+
+    theirs = Agent(FunctionModel(stream_function=stream), tools=[look_up])
+    events = await events_of(lambda: PydanticAgent(theirs))
+    assert events[1] == ("task_progress", {"tool": "look_up", "args": {"number": 7}})
+
+
 async def test_run_takes_options_such_as_the_history() -> None:
     class Chat(PydanticAgent[str, str]):
         @override
         async def execute(self, input: str, /) -> str:
-            first = await self.run(input)
+            first = await self.run(input, capabilities=None)
             second = await self.run(input, message_history=first.all_messages())
             return f"{len(second.all_messages())} messages"
 
