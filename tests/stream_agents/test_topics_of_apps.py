@@ -436,7 +436,7 @@ def test_a_group_with_another_number_of_partitions_hides_no_events_from_the_firs
         fewer = Subscription(topic("orders", int, partitions=2), group="plain")
         async with ActorSystem(broker=connect()) as system, asyncio.timeout(5):
             with pytest.raises(ValueError, match="has 4 partitions, not 2"):
-                await anext(aiter(system.messages(fewer)))
+                _ = [each async for each in system.messages(fewer)]
         app, [heard] = reading(connect(), "late")
         async with app:
             await asyncio.sleep(1)
