@@ -385,6 +385,7 @@ async def test_a_flow_has_spans_for_its_agents() -> None:
         with traced.tracer.start_as_current_span("request"):
             assert await agents.run_flow(flow, "tea") == 1
     assert traced.paths() == ["request > flow > ask Length > handle Task"] * 2
+    assert (traced.spans[0].attributes or {})["effactor.actor.type"] == "Length"
 
 
 def test_a_simulation_is_traced_and_the_spans_of_a_crashed_actor_end() -> None:

@@ -283,7 +283,8 @@ def _receive_carried(
             name, waited = f"handle {type(message).__name__}", cell.system.time() - envelope.sent
             kind = "SERVER" if envelope.kind == "ask" else "CONSUMER"
             path, by = envelope.cell.ref.path, envelope.sender and envelope.sender.path
-            span = Span(carrier.tracer, name, kind, actor=path, sender=by, seconds_waited=waited)
+            facts = {"actor": path, "actor.type": type(cell.actor).__name__, "sender": by}
+            span = Span(carrier.tracer, name, kind, None, seconds_waited=waited, **facts)
         ending: tuple[Any, ...] = ()
         try:
             answer = yield from _receive_within_limits(envelope, cell, configuration)

@@ -27,10 +27,10 @@ def trace_messages(
     A span is the current one while its code runs. Its parent is the span that was current where the
     message was sent or the program was run; or that of the message's header `traceparent`.
 
-    The attributes are `effactor.actor` and `effactor.sender` (paths), `effactor.seconds_waited` (in
-    the mailbox), `effactor.attempt` (from 1), `effactor.step` (the `step_key()`), `error.type`, and
-    `effactor.outcome`: "failed", "raised", "interrupted", "stashed", or "abandoned" if the program
-    will not go on in this process. A success has no outcome.
+    The attributes are `effactor.actor` and `effactor.sender` (paths), `effactor.actor.type` (the
+    class), `effactor.seconds_waited` (in the mailbox), `effactor.attempt` (from 1), `effactor.step`
+    (the `step_key()`), `error.type`, and `effactor.outcome`: "failed", "raised", "interrupted",
+    "stashed", or "abandoned" if the program will not go on in this process. A success has none.
 
     Args:
         system: The actor system; for an `AgentSystem`, its `actor_system`.
