@@ -231,6 +231,13 @@ async def test_to_leave_a_loop_ends_its_subscription(system: ActorSystem, left: 
     assert (list(system.dead_letters), system_of(system).topics.route(prices.name)) == ([], ())
 
 
+async def test_a_loop_that_nobody_keeps_waits_for_its_first_message(system: ActorSystem) -> None:
+    first = asyncio.ensure_future(anext(aiter(system.messages(prices))))
+    await publish(system, 1)
+    assert (await first).value == 1
+    assert system_of(system).topics.route(prices.name) == ()
+
+
 def test_an_envelope_says_what_was_published_where(world: World) -> None:
     class Curious(Actor[Price]):
         @handler(topic=prices)

@@ -34,6 +34,7 @@ from effactor_interpreters.runtime.system.registry import Names
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Generator
     from concurrent.futures import Executor, Future
+    from contextlib import AbstractContextManager
 
     from effactor_interpreters.hosts.seam import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -348,8 +349,15 @@ class LiveWorld:
         """Give the event loop a turn."""
         await asyncio.sleep(0)
 
-    asker_left = staticmethod(asker_left)
-    signals = staticmethod(heard)
+    def asker_left(self, cell: Cell) -> None:
+        """Take withdrawn asks out of a mailbox, now and then."""
+        asker_left(cell)
+
+    def signals(
+        self, system: System, callback: Callable[[str], object]
+    ) -> AbstractContextManager[None]:
+        """As `World.signals`."""
+        return heard(system, callback)
 
     def nobody_took(self, message: Any, target: str, lost: str) -> None:
         """Do nothing: only the simulator records this."""

@@ -130,6 +130,7 @@ class Loop(Generic[T]):
 
     _next: Callable[[], Coroutine[Any, Any, T]]
     _ended: Callable[[], None]
+    _has_begun: bool = False
 
     def __aiter__(self) -> Self:
         """Return the loop."""
@@ -137,7 +138,15 @@ class Loop(Generic[T]):
 
     def __anext__(self) -> Coroutine[Any, Any, T]:
         """Wait for the next item."""
-        return self._next()
+        return self._next() if self._has_begun else self._first()
+
+    async def _first(self) -> T:
+        """Keep the loop until its first item: in `anext(aiter(items))`, nothing else does."""
+        self._has_begun = True
+        try:
+            return await self._next()
+        finally:
+            del self  # or the traceback of an error would keep it
 
     def __del__(self) -> None:
         """Learn that the loop is over."""

@@ -136,7 +136,7 @@ class System(Registry):
         self.machines: WeakKeyDictionary[Any, object] = WeakKeyDictionary()  # of durable runs
         self.stores_before: list[Store | None] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
-        self.carrier = Carrier(propagate)
+        self.carrier: Carrier = Carrier(propagate)
         self.trace_with(None)
         if store is not None:
             self.store = self.store_at("ActorSystem", store)
