@@ -176,6 +176,15 @@ def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
     assert "restarted" not in log
 
 
+def test_an_unknown_keyword_is_refused(world: World) -> None:
+    async def body(self: Boss) -> None:
+        context: Any = self.context
+        with pytest.raises(TypeError, match="ask: unknown option 'timout'"):
+            context.ask(Worker, fail(0), timout=1)
+
+    run(world, body)
+
+
 def test_its_failure_does_not_touch_its_siblings(world: World) -> None:
     class Strict(Boss):
         def supervisor_strategy(self) -> Any:

@@ -57,65 +57,40 @@ class Orchestrating:
 
     _cell: Cell
 
-    def ask(
-        self,
-        target: Any,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, Any]:
+    def ask(self, target: Any, message: Any, **how: Any) -> Coroutine[Any, Any, Any]:
         """Ask one actor: a ref, a path, or the class of a new ephemeral child."""
-        asks = _Asks("ask", timeout, options)
+        name, asks = how.pop("name", None), _Asks("ask", how)
         program = asks.one(target, message, name)
         if isinstance(program, AskEphemeral):
             return _ask_child(self._cell, program)
         return asks.run(self._cell, program)
 
     def sequence(
-        self,
-        asks: Any,
-        *more: Any,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, asks: Any, *more: Any, concurrency: int | None = None, **how: Any
     ) -> Coroutine[Any, Any, list[Any]]:
         """Ask several actors concurrently. The first failure interrupts the other asks."""
         if more:
             raise _no_list("sequence", (asks, *more))
-        made = _Asks("sequence", timeout, _for_several("sequence", options))
+        made = _Asks("sequence", how, several=True)
         check_concurrency("sequence", concurrency)
         return made.run(self._cell, Gather(made.all(asks), concurrency, "fail_fast"))
 
     def traverse(
-        self,
-        inputs: Any,
-        target: Any,
-        *,
-        concurrency: int | None = None,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
+        self, inputs: Any, target: Any, *, concurrency: int | None = None, **how: Any
     ) -> Coroutine[Any, Any, list[Any]]:
         """Send several messages to one target concurrently, and return the replies."""
-        asks = _Asks("traverse", timeout, _for_several("traverse", options))
+        asks = _Asks("traverse", how, several=True)
         check_concurrency("traverse", concurrency)
         given = collected("traverse", "inputs", inputs)
         messages = messages_for(self._cell.system, target, given)
         programs = tuple([asks.one(target, message) for message in messages])
         return asks.run(self._cell, Gather(programs, concurrency, "fail_fast"))
 
-    def race(
-        self,
-        asks: Any = (),
-        *more: Any,
-        timeout: float | None = None,
-        options: SendOptions | None = None,
-    ) -> Coroutine[Any, Any, Any]:
+    def race(self, asks: Any = (), *more: Any, **how: Any) -> Coroutine[Any, Any, Any]:
         """Ask several actors concurrently, and return the first successful reply."""
         if more:
             raise _no_list("race", (asks, *more))
-        made = _Asks("race", timeout, _for_several("race", options))
+        made = _Asks("race", how, several=True)
         programs = made.all(asks)
         if not programs:
             raise ValueError(
@@ -123,30 +98,20 @@ class Orchestrating:
             )
         return made.run(self._cell, Lash(FirstSuccess(programs), _unwrapped))
 
-    def zip(
-        self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Coroutine[Any, Any, Any]:
+    def zip(self, a: Any, b: Any, **how: Any) -> Coroutine[Any, Any, Any]:
         """Ask two actors concurrently. A failure interrupts the other ask."""
-        asks = _Asks("zip", timeout, _for_several("zip", options))
+        asks = _Asks("zip", how, several=True)
         return asks.run(self._cell, Zip(asks.all((a, b))))
 
-    def stream(
-        self,
-        target: Any,
-        message: Any,
-        *,
-        timeout: float | None = None,
-        name: str | None = None,
-        credits: int = CREDITS,  # noqa: A002 - the field's word
-        options: SendOptions | None = None,
-    ) -> ReplyIterator[Any]:
+    def stream(self, target: Any, message: Any, **how: Any) -> ReplyIterator[Any]:
         """Ask one actor, and iterate over its streamed replies."""
-        ask = _Asks("stream", timeout, options).one(target, message, name)
-        ahead = count("stream", "credits", credits)
+        name, ahead = how.pop("name", None), count("stream", "credits", how.pop("credits", CREDITS))
+        asks = _Asks("stream", how)
+        ask = asks.one(target, message, name)
         if isinstance(ask, AskEphemeral):
             return ChildStream(self._cell, ask, ahead)
         living = self._cell.system.target("stream", target)
-        found: ReplyIterator[Any] = living.ask_stream(message, timeout, ahead, options)
+        found: ReplyIterator[Any] = living.ask_stream(message, asks.timeout, ahead, asks.options)
         return found
 
 
@@ -189,26 +154,24 @@ def _no_pair(where: str, given: Any) -> TypeError:
     )
 
 
-def _for_several(where: str, options: SendOptions | None) -> SendOptions | None:
-    """Refuse an id: a receiver that skips repeated ids would handle only the first message."""
-    if options is not None and getattr(options, "id", None) is not None:
-        raise ValueError(
-            f"{where}: options: id must be unique for each message, but here are several messages, "
-            f"got {quoted(options.id)}; leave out id, or use correlation_id for all of them"
-        )
-    return options
-
-
 class _Asks:
     """The asks of one call, as programs; *where* is the method that was called, for errors."""
 
-    def __init__(self, where: str, timeout: float | None, options: SendOptions | None) -> None:
-        waiting_time(where, timeout)
-        if options is not None:
-            check_options(where, options)
+    def __init__(self, where: str, how: dict[str, Any], *, several: bool = False) -> None:
+        """Check the keywords *how*; *several* tells whether they are for more than one message."""
         self._where = where
-        self._timeout = timeout
-        self._options = options
+        self.timeout: float | None = waiting_time(where, how.pop("timeout", None))
+        self.options: SendOptions | None = how.pop("options", None)
+        if how:
+            raise TypeError(f"{where}: unknown option {next(iter(how))!r}")
+        if self.options is not None:
+            check_options(where, self.options)
+            if several and self.options.id is not None:  # a receiver may skip repeated ids
+                raise ValueError(
+                    f"{where}: options: id must be unique for each message, but here are several "
+                    f"messages, got {quoted(self.options.id)}; leave out id, or use correlation_id "
+                    "for all of them"
+                )
 
     def all(self, asks: Any) -> tuple[Program[Any, Any], ...]:
         """Return the programs of pairs of a target and a message."""
@@ -226,8 +189,8 @@ class _Asks:
     def one(self, target: Any, message: Any, name: str | None = None) -> Program[Any, Any]:
         """Return the program of one ask."""
         if type(target) is _CLASS and name is None:  # the usual case: nothing can be wrong
-            return AskEphemeral(target, message, self._timeout, self._options)
-        where, timeout, options = self._where, self._timeout, self._options
+            return AskEphemeral(target, message, self.timeout, self.options)
+        where, timeout, options = self._where, self.timeout, self.options
         if not lives(where, target):
             check_spawn(where, target, name)
             return AskEphemeral(target, message, timeout, options, name)
