@@ -213,12 +213,13 @@ def _children_first(root: object) -> Iterator[Any]:
     done: set[int] = set()
     work = [root]
     while work:
-        missing = [
-            leaf for leaf in _leaves(work[-1]) if isinstance(leaf, Node) and id(leaf) not in done
-        ]
+        node = work.pop()
+        if id(node) in done:
+            continue
+        missing = [it for it in _leaves(node) if isinstance(it, Node) and id(it) not in done]
         if missing:
-            work += missing
-        elif id(node := work.pop()) not in done:
+            work += [node, *missing]
+        else:
             done.add(id(node))
             yield node
 

@@ -42,6 +42,7 @@ from effactor import (
     free_tell,
     free_uuid,
     from_result,
+    gather,
     handle,
     perform,
     program,
@@ -49,7 +50,7 @@ from effactor import (
     run_free,
     zip_,
 )
-from effactor.programs import Free, Quorum
+from effactor.programs import Free, Quorum, _structure
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -374,3 +375,18 @@ def test_a_part_in_many_places_is_looked_at_once() -> None:
     assert one == two
     assert hash(one) == hash(two)
     assert one != doubled(59)
+
+
+def test_a_part_that_is_used_many_times_is_walked_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    part = gather([pure(number) for number in range(50)])
+    whole = gather([part] * 50)
+    walked: list[object] = []
+    fields = _structure.fields
+
+    def counted(node: object) -> Any:
+        walked.append(node)
+        return fields(node)
+
+    monkeypatch.setattr(_structure, "fields", counted)
+    pickle.dumps(whole)
+    assert sum(node is part for node in walked) <= 3
