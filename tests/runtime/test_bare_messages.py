@@ -13,6 +13,7 @@ from worlds import ImpatientLoop, World
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, handler, pool
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.events import DeadLettered
+from effactor_interpreters.runtime.actors.router import PATIENCE
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "plain": {},
@@ -253,6 +254,39 @@ async def test_a_restart_lets_handlers_tell_their_own_actor(system: ActorSystem)
     await ref.tell("fail")
     await waits
     assert asyncio.get_running_loop().time() - began < 5
+
+
+def test_a_restart_lets_an_ask_come_back_through_bounded_mailboxes() -> None:
+    class Passing(Actor[str]):
+        def __init__(self, index: int) -> None:
+            self.index = index
+
+        async def on_receive(self, message: str) -> None:
+            if message == "fail":
+                raise OSError(message)
+            if message != "go on":
+                await failed.wait()
+            if message == "be busy":
+                await asyncio.sleep(0.01)
+            elif message == "begin" or self.index:
+                await ring[(self.index + 1) % len(ring)].ask("go on")
+
+    async def main() -> None:
+        async with ActorSystem() as system:
+            ring.append(await system.spawn(partial(Passing, 0), reentrant=True))
+            ring.append(await system.spawn(partial(Passing, 1), mailbox=MemoryMailbox(5)))
+            ring.append(await system.spawn(partial(Passing, 2), mailbox=MemoryMailbox(5)))
+            waits = ring[0].ask_nowait("begin")
+            await ring[0].tell("fail")
+            await ring[2].tell("be busy")
+            await asyncio.sleep(0.01)
+            failed.set()
+            async with asyncio.timeout(PATIENCE / 2):
+                await waits
+
+    ring: list[ActorRef[str]] = []
+    failed = asyncio.Event()
+    asyncio.run(main(), debug=False)
 
 
 class Beating(Actor[str]):

@@ -162,7 +162,8 @@ def send_ask(
     limit = None if waits is None else system.time() + waits
     mailbox: Any = cell.mailbox
     queue = mailbox if type(mailbox) is MessageQueue else None
-    is_bare = options is None and (cell.is_plain if queue is None else queue.takes_bare())
+    is_bare = cell.is_plain if queue is None else queue.takes_bare(is_ask=True)
+    is_bare = is_bare and options is None
     if fiber is not None:
         # Its deadline, too, which need not be that of the ask itself.
         outer = fiber.time_limit

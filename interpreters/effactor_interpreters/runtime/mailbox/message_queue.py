@@ -129,20 +129,23 @@ class MessageQueue:
 
     # ------------------------------------------------------------ in
 
-    def takes_bare(self) -> bool:
+    def takes_bare(self, *, is_ask: bool = False) -> bool:
         """Whether a message that is sent now needs no envelope, because no code would read it.
 
         During the restart of an actor whose handlers overlap, the messages that these wait for must
-        be told from others: so what follows from a handler gets an envelope.
+        be told from others: so what follows from a handler gets an envelope. An ask may lead back
+        to such an actor through any other.
         """
         cell, configuration = self.cell, self.configuration
         system = cell.system
         if not configuration.is_bare or system.traced or cell.behavior.reads_envelopes:
             return False
-        if configuration.router is None:
+        if configuration.router is None and not is_ask:
             return True
         if ACTS_FOR.get() is not None:
             return False
+        if configuration.router is None and cell.state == IDLE and system.budget:
+            return True  # it is handled at once: the usual case, without a look for the sender
         sender = system.current_cell()
         return sender is None or envelope_of(sender) is None
 
