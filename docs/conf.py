@@ -93,7 +93,7 @@ _private = [
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "Intake", "OwnDefinition", "Running", "TestedAgent"),
-    *("Carried", "Hosts", "Pipe", "RunOptions"),
+    *("AgentOptions", "Carried", "Hosts", "Pipe", "RunOptions"),
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Never, overload
+from typing import TYPE_CHECKING, Any, Never, cast, overload
 
 from effactor._arguments import count
 from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip, check_programs
@@ -11,6 +11,8 @@ from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, 
 if TYPE_CHECKING:
     from effactor.errors import BranchesFailed
     from effactor.programs._program import Program
+
+_NONE: Program[Never] = cast("Any", ...)  # for overloads: a program that is left out
 
 
 # Four overloads for each length of the tuple: see `race`.
@@ -121,42 +123,43 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
 # effects. They write `Never` where there are none, because pyright infers Unknown for a union in
 # which all are `Never`. Programs with neither match all four, and the first counts. Each program
 # has type variables of its own, because mypy joins those of `*programs` to a common base; it does
-# so for six programs and more. Both checkers drop those of a program that is left out from a union.
+# so for six programs and more. mypy drops those of a program that is left out from a union;
+# pyright solves them as `Never` from `_NONE`; else it would infer `Any | Unknown` for untyped asks.
 # pyright: reportInvalidTypeVarUse=false
 @overload
 def race(
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = ...,
-    s: Program[A4] = ...,
-    t: Program[A5] = ...,
+    r: Program[A3] = _NONE,
+    s: Program[A4] = _NONE,
+    t: Program[A5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = ...,
-    s: Program[A4, E4] = ...,
-    t: Program[A5, E5] = ...,
+    r: Program[A3, E3] = _NONE,
+    s: Program[A4, E4] = _NONE,
+    t: Program[A5, E5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
 def race(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = ...,
-    s: Program[A4, Never, F4] = ...,
-    t: Program[A5, Never, F5] = ...,
+    r: Program[A3, Never, F3] = _NONE,
+    s: Program[A4, Never, F4] = _NONE,
+    t: Program[A5, Never, F5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def race(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = ...,
-    s: Program[A4, E4, F4] = ...,
-    t: Program[A5, E5, F5] = ...,
+    r: Program[A3, E3, F3] = _NONE,
+    s: Program[A4, E4, F4] = _NONE,
+    t: Program[A5, E5, F5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
@@ -182,36 +185,36 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
 def first_success(
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = ...,
-    s: Program[A4] = ...,
-    t: Program[A5] = ...,
+    r: Program[A3] = _NONE,
+    s: Program[A4] = _NONE,
+    t: Program[A5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = ...,
-    s: Program[A4, E4] = ...,
-    t: Program[A5, E5] = ...,
+    r: Program[A3, E3] = _NONE,
+    s: Program[A4, E4] = _NONE,
+    t: Program[A5, E5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5]]: ...
 @overload
 def first_success(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = ...,
-    s: Program[A4, Never, F4] = ...,
-    t: Program[A5, Never, F5] = ...,
+    r: Program[A3, Never, F3] = _NONE,
+    s: Program[A4, Never, F4] = _NONE,
+    t: Program[A5, Never, F5] = _NONE,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never], F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def first_success(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = ...,
-    s: Program[A4, E4, F4] = ...,
-    t: Program[A5, E5, F5] = ...,
+    r: Program[A3, E3, F3] = _NONE,
+    s: Program[A4, E4, F4] = _NONE,
+    t: Program[A5, E5, F5] = _NONE,
     /,
 ) -> Program[
     A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
@@ -240,9 +243,9 @@ def at_least(
     needed: int,
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = ...,
-    s: Program[A4] = ...,
-    t: Program[A5] = ...,
+    r: Program[A3] = _NONE,
+    s: Program[A4] = _NONE,
+    t: Program[A5] = _NONE,
     /,
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
@@ -250,9 +253,9 @@ def at_least(  # type: ignore[overload-overlap]
     needed: int,
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = ...,
-    s: Program[A4, E4] = ...,
-    t: Program[A5, E5] = ...,
+    r: Program[A3, E3] = _NONE,
+    s: Program[A4, E4] = _NONE,
+    t: Program[A5, E5] = _NONE,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5], BranchesFailed[E1 | E2 | E3 | E4 | E5]
@@ -262,9 +265,9 @@ def at_least(
     needed: int,
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = ...,
-    s: Program[A4, Never, F4] = ...,
-    t: Program[A5, Never, F5] = ...,
+    r: Program[A3, Never, F3] = _NONE,
+    s: Program[A4, Never, F4] = _NONE,
+    t: Program[A5, Never, F5] = _NONE,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never], F1 | F2 | F3 | F4 | F5
@@ -274,9 +277,9 @@ def at_least(
     needed: int,
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = ...,
-    s: Program[A4, E4, F4] = ...,
-    t: Program[A5, E5, F5] = ...,
+    r: Program[A3, E3, F3] = _NONE,
+    s: Program[A4, E4, F4] = _NONE,
+    t: Program[A5, E5, F5] = _NONE,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5],

@@ -264,11 +264,11 @@ MUTANTS = [
         "return self.function(answer)",
     ),
     Mutant(
-        "pickle turns arguments round",
+        "pickle mixes up the parts",
         "values",
         "effactor.programs._structure",
-        "tuple(restored(inside) for inside in value)",
-        "tuple(restored(inside) for inside in value[::-1])",
+        "lambda v: nodes[v.index] if type(v) is Child else v",
+        "lambda v: nodes[0] if type(v) is Child else v",
     ),
 ]
 
