@@ -63,7 +63,7 @@ class Durable:
     `cancel`, `check` and `prune` also work without entering, from any process.
 
     On Temporal (extra `temporal`), entering starts a worker, and any number of processes may enter.
-    `start` works without entering, too. The guide has a table of what differs there.
+    `start` works without entering, too. The guide lists what differs there.
 
     Args:
         system: The actor system that performs the steps.
