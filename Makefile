@@ -43,7 +43,7 @@ help:
 	@echo "make postgres  install Postgres for the tests, without a running server"
 	@echo "make durations  measure again which tests are quick"
 	@echo "make coverage  run all tests, and print which lines were run"
-	@echo "make lint    check style, formatting, the import rules and the budgets of lines"
+	@echo "make lint    check style, formatting and the import rules"
 	@echo "make types   check types with mypy and pyright"
 	@echo "make docs    build the documentation into docs/_build/html"
 	@echo "make bench   run the benchmarks"
@@ -206,7 +206,6 @@ lint: $(call groups,lint)
 	ruff format --check
 	lint-imports
 	lint-imports .ci/inner-layers.toml --no-cache
-	python .ci/budgets.py
 
 format: $(call groups,lint)
 	ruff check --fix

@@ -41,7 +41,7 @@ from effactor.programs._program import Block, Program
 from effactor.programs._structure import is_program
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import Durable
-from effactor_interpreters.durable.programs import Travel
+from effactor_interpreters.durable.travel import Travel
 from effactor_interpreters.fibers.stepping import _Stepper
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
