@@ -158,6 +158,20 @@ class Envelope:
     source: str = ""
 
 
+class Conversion(NamedTuple):
+    """The functions that `Codec.with_` was given for a class.
+
+    Attributes:
+        name: The encoded name of the class, such as `shop.money:Money`.
+        encode: Converts an instance to JSON data.
+        decode: Converts that data to an instance.
+    """
+
+    name: str
+    encode: Callable[[Any], Any]
+    decode: Callable[[Any], Any]
+
+
 class _Form(NamedTuple):
     """The encoding of one type."""
 
@@ -333,8 +347,17 @@ class Codec:
         return _msgspec().json.Encoder(enc_hook=self._encode_part)
 
     @cached_property
-    def _functions(self) -> dict[Any, Any]:
-        return {form.cls: form for form in self._forms if form.encode is not None}
+    def conversions(self) -> Mapping[type[Any], Conversion]:
+        """The classes that have functions. Reading this does not need msgspec.
+
+        :meta private:
+        """
+        return {
+            form.cls: Conversion(form.name, form.encode, form.decode)
+            for form in self._forms
+            # The functions of `list[Price]` are not those of every list.
+            if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
+        }
 
     def _writer(self, encode: Callable[[Any], Any] | None) -> Callable[[Any], bytes]:
         write: Callable[[Any], bytes] = self._encoder.encode
@@ -353,8 +376,8 @@ class Codec:
     def _encode_part(self, value: Any) -> Any:
         """Return what JSON can hold instead of a value that msgspec does not know."""
         for base in type(value).__mro__:
-            if base in self._functions:
-                return self._functions[base].encode(value)
+            if base in self.conversions:
+                return self.conversions[base].encode(value)
         if hasattr(value, "model_dump_json"):  # pydantic's
             return _msgspec().Raw(value.model_dump_json(by_alias=True, round_trip=True).encode())
         raise TypeError(_needs_functions(type(value)))
@@ -362,8 +385,8 @@ class Codec:
     def _decode_part(self, kind: Any, plain: Any) -> Any:
         """Return the value again."""
         kind = typing.get_origin(kind) or kind
-        if kind in self._functions:
-            return self._functions[kind].decode(plain)
+        if kind in self.conversions:
+            return self.conversions[kind].decode(plain)
         if issubclass(kind, datetime):  # what the name stands for in a simulation
             return _msgspec().convert(plain, datetime)
         if not hasattr(kind, "model_validate_json"):

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.streams._stream import Stream
     from effactor.topics._broker import Broker, MessageIterator
+    from effactor.topics._codecs import Codec
     from effactor.topics._topic import Key, Subscription
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
@@ -81,6 +82,9 @@ class ActorSystem:
             share either. In a simulation it is kept in memory.
         renames: The classes of stored values that were renamed or moved, by their old names:
             `{"shop.Receipt": Invoice}`.
+        codec: Your own types that may leave the process, each with two functions:
+            `Codec().with_(Money, encode=str, decode=Money)`. They apply to stores, signals,
+            topics and messages over Redis, also inside other values.
         propagate: Context variables that follow messages and programs within this process, such
             as the id of a request. A handler sees the values of the message's sender, also in a
             thread. A variable that the sender has not set is unset, and so it is in hooks.
@@ -107,12 +111,13 @@ class ActorSystem:
         broker: Broker | None = None,
         store: str | PathLike[str] | None = None,
         renames: Mapping[str, type[Any]] | None = None,
+        codec: Codec | None = None,
         propagate: Collection[ContextVar[Any]] = (),
         world: World | None = None,
     ) -> None:
         """Create a system. It starts with its first actor or program."""
         settings = strategy, ask_timeout, dispatchers, slow, dead_letters, dead_letter_bytes, broker
-        self._system = System(self, name, world, *settings, store, renames, propagate)
+        self._system = System(self, name, world, *settings, store, renames, codec, propagate)
 
     @override
     def __repr__(self) -> str:

@@ -23,6 +23,7 @@ from effactor.actors._virtual import ROOT
 from effactor.errors import ActorStopped, HandlerFailed
 from effactor.programs._operation import check_stop_mode
 from effactor.topics._broker import Broker
+from effactor.topics._codecs import Codec
 from effactor_interpreters.fibers.carrying import Carrier, with_spans
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
@@ -96,6 +97,7 @@ class System(Registry):
         broker: Broker | None = None,
         store: str | os.PathLike[str] | None = None,
         renames: Mapping[str, type[Any]] | None = None,
+        codec: Codec | None = None,
         propagate: Collection[ContextVar[Any]] = (),
     ) -> None:
         called: Any = NAMELESS if name is None else name
@@ -128,6 +130,9 @@ class System(Registry):
         self._outer: System | None = None
         self.subscriptions: Subscriptions | None = None
         self.databases: dict[str, Store] = {}  # closed at the end of its shutdown
+        example = "a Codec, such as Codec().with_(Money, encode=str, decode=Money)"
+        check_type("ActorSystem", "codec", codec, Codec | None, example)
+        self.codec: Codec = codec or Codec()
         self.renames = renames
         if renames is not None:
             _ = self.values  # which checks them
