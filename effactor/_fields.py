@@ -1,12 +1,15 @@
-"""List the fields of a value, whatever library made its class: dataclasses, attrs, pydantic ..."""
+"""List the fields of a value, whatever library made its class: dataclasses, attrs, pydantic ...
+
+What a class declares about its fields is read by `effactor._declared.declared_fields`.
+"""
 
 from __future__ import annotations
 
-import dataclasses
 from functools import lru_cache
 from typing import Any
 
 import effactor.programs._structure as structure
+from effactor._declared import declared_fields
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.programs._sending import Timer
@@ -22,18 +25,10 @@ def names_of(cls: type[Any]) -> tuple[str, ...] | None:
         The names, for dataclasses, attrs, pydantic, msgspec, named tuples, refs,
         programs, timers and exceptions (their `args`); None for any other class.
     """
-    declared: Any = cls
-    if dataclasses.is_dataclass(cls):
-        return tuple(field.name for field in dataclasses.fields(cls) if field.compare)
-    if hasattr(cls, "__attrs_attrs__"):
-        return tuple(each.name for each in declared.__attrs_attrs__ if each.eq)
-    if hasattr(cls, "__pydantic_fields__"):
-        return tuple(declared.__pydantic_fields__)
-    if hasattr(cls, "__struct_fields__"):
-        return tuple(declared.__struct_fields__)
-    if issubclass(cls, tuple) and hasattr(declared, "_fields"):
-        return tuple(declared._fields)
-    return _own_names(declared)
+    declared = declared_fields(cls)
+    if declared is None:
+        return _own_names(cls)
+    return tuple(field.name for field in declared if field.is_compared)
 
 
 @lru_cache(maxsize=1024)

@@ -9,17 +9,19 @@ shortened. A shortened text could end in a part of a secret, which no pattern wo
 
 from __future__ import annotations
 
-import dataclasses
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import lru_cache
-from itertools import islice
+from functools import lru_cache, partial
+from itertools import chain, islice
+from types import BuiltinMethodType, MethodType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor._declared import declared_fields
+
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable
+    from collections.abc import Callable, Generator, Iterable, Mapping
 
 
 Redact: TypeAlias = "str | re.Pattern[str] | Callable[[str], str]"
@@ -65,6 +67,58 @@ def without(redact: Redact | None) -> Generator[None]:
         _current.reset(token)
 
 
+class SharedObjects:
+    """Objects that are known by a name, because nothing else of them may be stored or shown."""
+
+    def __init__(self, by_name: Mapping[str, object]) -> None:
+        self.by_name: dict[str, object] = dict(by_name)
+        self.names_by_id: dict[int, str] = {
+            id(each): name for name, each in by_name.items() if _has_identity(each)
+        }
+
+    def replaced_in(self, text: str) -> str:
+        """Put names in place of the reprs of these objects, in a text that other code wrote."""
+        for name in self.names_by_id.values():
+            each = self.by_name[name]
+            # A repr may be expensive, so it is made only if the text could contain it.
+            if isinstance(each, str | bytes) or type(each).__name__ in text:
+                written = _guarded(repr, each)
+                if written not in {"", "[]", "{}"}:
+                    text = text.replace(written, f"<{name}>")
+        return text
+
+
+def _has_identity(value: object) -> bool:
+    """Return False for what Python may keep only once, so that unrelated code has it too."""
+    if isinstance(value, str | bytes):
+        return len(value) > 1
+    is_empty_tuple = class_of(value) is tuple and not value
+    return not (value is None or is_empty_tuple or class_of(value) in {bool, int, float})
+
+
+_shared: ContextVar[SharedObjects | None] = ContextVar("shared", default=None)
+
+
+@contextmanager
+def naming(shared: SharedObjects) -> Generator[None]:
+    """Write each of these objects as `<name>` in all that is quoted in the block."""
+    token = _shared.set(shared if shared.names_by_id else _shared.get())
+    try:
+        yield
+    finally:
+        _shared.reset(token)
+
+
+def _shared_name(value: object) -> str | None:
+    shared = _shared.get()
+    return None if shared is None else shared.names_by_id.get(id(value))
+
+
+def _without_shared(text: str) -> str:
+    shared = _shared.get()
+    return text if shared is None else shared.replaced_in(text)
+
+
 def printable(text: str) -> str:
     """Take out what would not be printed, but obeyed."""
     return "".join(c if c.isprintable() or c == "\n" else " " for c in text)
@@ -99,16 +153,20 @@ def error_text(error: object, width: int = 400) -> str:
     if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
         # It would write out its arguments.
         error = error.args[0] if len(error.args) == 1 else error.args or ""
-    if isinstance(error, BaseException):
+    if _shared_name(error) is not None:
+        text = quoted(error, width)
+    elif isinstance(error, BaseException):
         text = text_of(error)
+    elif isinstance(error, str):
+        text = _without_shared(error)
     else:
-        text = error if isinstance(error, str) else quoted(error, width)
+        text = quoted(error, width)
     return one_line(without_addresses(f"{name}: {text}" if text else name), width)
 
 
 def text_of(error: BaseException) -> str:
     """Return the text of an exception, whole; `<Type>` if that raises."""
-    return redacted(_guarded(str, error))
+    return redacted(_without_shared(_guarded(str, error)))
 
 
 def one_line(text: str, width: int) -> str:
@@ -163,26 +221,34 @@ def names_in_repr(cls: Any) -> tuple[str, ...] | None:
     """List the names of the fields for which `repr_fields` has values, by class."""
     owner: Any = next(base for base in cls.__mro__ if "__repr__" in base.__dict__)
     made: Any = owner.__dict__["__repr__"]
+    declared = declared_fields(cls)
+    if declared is None:
+        return None
     code: Any = getattr(made, "__code__", None)
-    names: Any = None
     if "__create_fn__" in getattr(getattr(made, "__wrapped__", made), "__qualname__", ""):
-        names = [field.name for field in dataclasses.fields(owner) if field.repr]
-    elif code is None:  # written in C, as that of msgspec's structs
-        names = getattr(cls, "__struct_fields__", None)
+        declared = declared_fields(owner)  # the repr of a base knows only the fields of the base
+        is_generated = True
+    elif code is None:  # written in C
+        is_generated = hasattr(cls, "__struct_fields__")
     elif code.co_filename.startswith("<attrs generated"):
-        if all(isinstance(each.repr, bool) for each in owner.__attrs_attrs__):  # and no function
-            names = [each.name for each in owner.__attrs_attrs__ if each.repr]
-    elif made.__module__ == "collections":
-        names = getattr(cls, "_fields", None)
-    elif made.__module__ == "pydantic.main" == cls.__repr_args__.__module__:
-        names = [name for name, field in cls.__pydantic_fields__.items() if field.repr]
-    return None if names is None else tuple(names)
+        declared = declared_fields(owner)
+        is_generated = not any(callable(each.repr) for each in owner.__attrs_attrs__)
+    elif made.__module__ == "pydantic.main":
+        is_generated = cls.__repr_args__.__module__ == "pydantic.main"
+    else:
+        is_generated = made.__module__ == "collections"
+    if declared is None or not is_generated:
+        return None
+    return tuple(field.name for field in declared if not field.is_hidden)
 
 
 def _write(value: Any, room: int, level: int) -> str:
     """Write at least the first *room* characters of a value."""
     if room <= 0:
         return "..."
+    name = _shared_name(value)
+    if name is not None:
+        return f"<{name}>"
     return _guarded(_WRITERS.get(type(value).__repr__, _other), value, room, level)
 
 
@@ -198,7 +264,7 @@ def _guarded(write: Callable[..., str], value: Any, *more: int) -> str:
 def _other(value: Any, room: int, level: int) -> str:
     found = repr_fields(value)
     if found is None:
-        return without_addresses(repr(value))
+        return without_addresses(_without_shared(repr(value)))
     name = type(value).__qualname__
     room -= len(name)
     return f"{name}({_joined((f'{n}={_write(v, room, level)}' for n, v in found), room)})"
@@ -208,6 +274,18 @@ def _error(value: BaseException, room: int, level: int) -> str:
     name = type(value).__name__
     room -= len(name)
     return f"{name}({_joined((_write(each, room, level) for each in value.args), room)})"
+
+
+def _method(value: Any, room: int, level: int) -> str:
+    name = _shared_name(value.__self__)
+    return _other(value, room, level) if name is None else f"<{name}>.{value.__name__}"
+
+
+def _partial(value: Any, room: int, level: int) -> str:
+    room -= len("functools.partial")
+    positional = (_write(each, room, level) for each in (value.func, *value.args))
+    named = (f"{name}={_write(each, room, level)}" for name, each in value.keywords.items())
+    return f"functools.partial({_joined(chain(positional, named), room)})"
 
 
 def _text(value: Any, room: int, _level: int) -> str:
@@ -262,6 +340,9 @@ _KINDS: Final[dict[type[Any], Callable[[Any, int, int], str]]] = {
     **dict.fromkeys((str, bytes, bytearray), _text),
     int: _integer,
     BaseException: _error,
+    MethodType: _method,
+    BuiltinMethodType: _method,
+    partial: _partial,
     **dict.fromkeys((*_PLAIN, frozenset, deque, OrderedDict, defaultdict, Counter), _container),
 }
 # By the repr that a class has, perhaps from its base: one of its own is called.

@@ -1,0 +1,135 @@
+"""Read the fields that a class declares: dataclasses, attrs, pydantic, msgspec and named tuples.
+
+This is the only module that knows how these libraries describe fields. It imports none of them.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import sys
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+NO_DEFAULT: Final = dataclasses.MISSING
+"""The `default` of a field that has none, or that has a factory."""
+
+
+class DeclaredField(NamedTuple):
+    """A field of a class.
+
+    Attributes:
+        name: The name of the attribute, not an alias.
+        annotation: Its type as the library keeps it, which may be a string; None if unknown.
+        default: Its default, or `NO_DEFAULT`.
+        factory: What makes its default, or None.
+        factory_takes_argument: Whether the factory needs the object (attrs), or a dict of the
+            earlier fields (pydantic).
+        is_hidden: Whether it has `repr=False`, or a function of attrs that masks it.
+        is_compared: Whether it takes part in equality.
+    """
+
+    name: str
+    annotation: object = None
+    default: object = NO_DEFAULT
+    factory: Callable[..., object] | None = None
+    factory_takes_argument: bool = False
+    is_hidden: bool = False
+    is_compared: bool = True
+
+
+@lru_cache(maxsize=1024)
+def declared_fields(cls: Any) -> tuple[DeclaredField, ...] | None:
+    """List the fields of a class in their order; None if none of the libraries made the class."""
+    if hasattr(cls, "__attrs_attrs__"):
+        return tuple(map(_of_attrs, cls.__attrs_attrs__))
+    if hasattr(cls, "__dataclass_fields__"):
+        return _of_dataclass(cls)
+    if hasattr(cls, "__pydantic_fields__"):
+        return tuple(_of_pydantic(name, info) for name, info in cls.__pydantic_fields__.items())
+    if hasattr(cls, "__struct_fields__"):
+        return _of_struct(cls)
+    if tuple in cls.__mro__ and hasattr(cls, "_fields"):
+        return _of_named_tuple(cls)
+    return None
+
+
+def _of_dataclass(cls: Any) -> tuple[DeclaredField, ...]:
+    # In a dataclass of pydantic, the default may be a `Field(...)`, which pydantic has read.
+    of_pydantic = vars(cls).get("__pydantic_fields__", {})
+    found: list[DeclaredField] = []
+    for each in dataclasses.fields(cls):
+        if each.name in of_pydantic:
+            field = _of_pydantic(each.name, of_pydantic[each.name])
+        elif each.default_factory is dataclasses.MISSING:
+            field = DeclaredField(each.name, each.type, default=each.default)
+        else:
+            field = DeclaredField(each.name, each.type, factory=each.default_factory)
+        is_hidden = field.is_hidden or not each.repr
+        found.append(field._replace(is_hidden=is_hidden, is_compared=each.compare))
+    return tuple(found)
+
+
+def _of_attrs(attribute: Any) -> DeclaredField:
+    attr = sys.modules["attr"]
+    field = DeclaredField(
+        attribute.name,
+        attribute.type,
+        is_hidden=attribute.repr is not True,
+        is_compared=bool(attribute.eq),
+    )
+    default = attribute.default
+    if default is attr.NOTHING:
+        return field
+    if type(default) is attr.Factory:
+        return field._replace(factory=default.factory, factory_takes_argument=default.takes_self)
+    return field._replace(default=default)
+
+
+def _of_pydantic(name: str, info: Any) -> DeclaredField:
+    field = DeclaredField(name, info.annotation, is_hidden=not info.repr)
+    if info.default_factory is not None:
+        takes_data = bool(getattr(info, "default_factory_takes_validated_data", False))
+        return field._replace(factory=info.default_factory, factory_takes_argument=takes_data)
+    if info.is_required():
+        return field
+    return field._replace(default=info.default)
+
+
+def _of_struct(cls: Any) -> tuple[DeclaredField, ...]:
+    # `msgspec.structs.fields` would evaluate the annotations, which can fail.
+    core = sys.modules["msgspec._core"]
+    # The defaults belong to the last fields.
+    defaults = dict(zip(cls.__struct_fields__[::-1], cls.__struct_defaults__[::-1], strict=False))
+    annotations = _annotations(cls)
+    found: list[DeclaredField] = []
+    for name in cls.__struct_fields__:
+        field = DeclaredField(name, annotations.get(name))
+        default = defaults.get(name, core.NODEFAULT)
+        if type(default) is core.Factory:
+            field = field._replace(factory=default.factory)
+        elif default is not core.NODEFAULT:
+            field = field._replace(default=default)
+        found.append(field)
+    return tuple(found)
+
+
+def _of_named_tuple(cls: Any) -> tuple[DeclaredField, ...]:
+    annotations = _annotations(cls)
+    defaults = getattr(cls, "_field_defaults", {})
+    return tuple(
+        DeclaredField(name, annotations.get(name), defaults.get(name, NO_DEFAULT))
+        for name in cls._fields
+    )
+
+
+def _annotations(cls: Any) -> dict[str, object]:
+    found: dict[str, object] = {}
+    for base in reversed(cls.__mro__):
+        try:
+            found.update(getattr(base, "__annotations__", {}))
+        except NameError:  # Python 3.14 evaluates them here, and a name may be for types only
+            continue
+    return found
