@@ -280,7 +280,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
     sql("VACUUM INTO 'newer.db'")
     sql("PRAGMA application_id = 1162232131", "newer.db")
     sql("PRAGMA user_version = 99", "newer.db")
-    monkeypatch.setattr(database, "PATIENCE", 0.05)
+    monkeypatch.setattr(database, "LOCK_TIMEOUT", 0.05)
     with closing(sqlite3.connect("shop.db", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         locked = shop.effactor("runs", "cancel", "shop.db", "waiting")

@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 import subprocess
 import sys
+import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -13,7 +14,6 @@ import pytest
 from effactor import Actor, ActorSystem, RegistryStore, VirtualActorRegistry
 from effactor.actors import VirtualId
 from effactor.interpreters import Simulation, SQLiteRegistryStore, simulate
-from effactor_interpreters.runtime.virtual import sqlite
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -124,7 +124,7 @@ def test_a_new_file_may_be_locked_by_another_process_that_makes_it(
     def release(_seconds: float) -> None:
         other.rollback()
 
-    monkeypatch.setattr(sqlite, "sleep", release)
+    monkeypatch.setattr(time, "sleep", release)
     SQLiteRegistryStore(tmp_path / "ids.db").close()
     other.close()
 

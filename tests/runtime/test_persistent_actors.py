@@ -40,6 +40,7 @@ from effactor.middleware import RetryMiddleware
 from effactor.programs import stash
 from effactor_interpreters.runtime.middleware import persistence
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres import Postgres
 
 if TYPE_CHECKING:
@@ -163,8 +164,9 @@ async def stored(system: ActorSystem) -> list[Any]:
     if isinstance(store, Postgres):
         query = """SELECT ARRAY(SELECT (name, state) FROM effactor_actors), count(*)
             FROM effactor_replies"""
-        states, replies = await store._row(query)  # pyright: ignore[reportPrivateUsage]
+        states, replies = await store._fetch_row(query)  # pyright: ignore[reportPrivateUsage]
         return [*states, replies]
+    assert isinstance(store, Database)
     return await store.transact(read, writes=False)
 
 

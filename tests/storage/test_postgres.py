@@ -216,10 +216,10 @@ async def test_a_message_waits_for_a_restart_of_the_server(
         await add(system)
         postgres_server.stop()
         try:
-            monkeypatch.setattr(postgres, "PATIENCE", 0.3)
+            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.3)
             with pytest.raises(StoreFailed, match="check the server"):
                 await add(system)
-            monkeypatch.setattr(postgres, "PATIENCE", 100)
+            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 100)
             adding = asyncio.create_task(add(system))
         finally:
             await asyncio.to_thread(postgres_server.start)
@@ -236,7 +236,7 @@ async def test_a_frozen_server_ends_in_errors_also_at_the_start_and_the_shutdown
         await add(system)
         postgres_server.pause()
         try:
-            monkeypatch.setattr(postgres, "PATIENCE", 0.2)
+            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
             with pytest.raises(StoreFailed, match=r"no answer in 0\.2 seconds"):
                 await add(system)
             assert "no answer" in await refusal(postgres_url)
@@ -300,3 +300,12 @@ async def test_a_commit_whose_answer_is_lost_counts_once(
             assert not proxy.commits_to_lose
         assert await add(system) == 3
     assert b"__asyncpg_" not in proxy.seen  # a pooler would lose a statement with a name
+
+
+async def test_a_worker_holds_no_transaction_open_between_its_statements(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    proxy = Proxy(postgres_server.port)
+    async with proxy.before(postgres_url) as url, ActorSystem(store=url) as system:
+        await add(system)
+    assert b"Z\0\0\0\5T" not in proxy.seen  # the server's "ready, in a transaction"

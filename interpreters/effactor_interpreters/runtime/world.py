@@ -5,7 +5,7 @@ The live world and the simulated one implement it. So the same runtime runs in b
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     import asyncio
@@ -23,10 +23,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.registry import Names
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres import Postgres
-
-Store: TypeAlias = "Database | Postgres"
-"""Where persistent actors keep their states."""
 
 
 class Timer(Protocol):

@@ -33,33 +33,53 @@ from effactor.errors import AskTimeout, Failed, HandlerFailed, StoreFailed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.storage.store import StoredReply
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import MiddlewareContext, Next
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
     from effactor_interpreters.runtime.system.system import System
-    from effactor_interpreters.runtime.world import Store
+    from effactor_interpreters.storage.store import Store, StoredActor
 
 ATTEMPTS: Final = 100
 """How often one message may lose against other writers."""
+_GENERATED: Final = "#"
+"""The mark in the name of an actor that was spawned without one."""
 
 
 def check(system: System, kind: str, parent: Cell | None, path: str, *, alone: bool) -> None:
     """Refuse an actor of a persistent class that could not keep its state, or find it again."""
-    # Only generated names have this mark, but the id of a virtual actor may have it too.
-    is_stable = "#" not in path.rpartition("/")[2] or (parent is None and path.startswith(ROOT))
-    while parent is not None and not parent.actor.__effactor_persistent__:
-        is_stable &= "#" not in parent.ref.name and not parent.ref.path.startswith(ROOT)
-        parent = parent.parent
-    but = f"spawn: {kind} is persistent, but"
     if system.store is None:
-        raise ValueError(f'{but} its system has no store; write ActorSystem(store="actors.db")')
+        raise ValueError(
+            f"spawn: {kind} is persistent, but its system has no store; write "
+            'ActorSystem(store="actors.db")'
+        )
     if not alone:
-        raise ValueError(f"{but} runs concurrently; leave out pool, reentrant and concurrency")
-    if not is_stable:
-        way_out = f'name it and its parents, as in spawn({kind}, "a"), or use virtual({kind}, "a")'
-        raise ValueError(f"{but} could not find its state by the generated path {path}; {way_out}")
+        raise ValueError(
+            f"spawn: {kind} is persistent, but runs concurrently; leave out pool, reentrant and "
+            "concurrency"
+        )
+    if not _is_stable(path, parent):
+        raise ValueError(
+            f"spawn: {kind} is persistent, but could not find its state by the generated path "
+            f'{path}; name it and its parents, as in spawn({kind}, "a"), or use '
+            f'virtual({kind}, "a")'
+        )
+
+
+def _is_stable(path: str, parent: Cell | None) -> bool:
+    """Tell whether the next process gives an actor the same path."""
+    if parent is None and path.startswith(ROOT):
+        return True  # the id of a virtual actor is the user's, and may have any character
+    if _GENERATED in path.rpartition("/")[2]:
+        return False
+    # The path of a persistent ancestor has been checked already.
+    while parent is not None and not parent.actor.__effactor_persistent__:
+        if _GENERATED in parent.ref.name or parent.ref.path.startswith(ROOT):
+            return False
+        parent = parent.parent
+    return True
 
 
 @final
@@ -67,21 +87,24 @@ class Persistence(Middleware):
     """Loads and stores the state of one actor, around each of its handlers."""
 
     def __init__(self, cell: Cell) -> None:
-        self._cell, self._values = cell, cell.system.values
-        self._store = cast("Store", cell.system.store)
-        kind, path = cell.actor.__effactor_persistent__, cell.ref.path
-        self._name = f"{kind}{path.removeprefix(f'{ROOT}{kind}')}"
+        self._cell = cell
+        self._values = cell.system.values
+        self._store = cast("Store", cell.system.store)  # `check` has refused None
+        kind = cell.actor.__effactor_persistent__
+        self._name = f"{kind}{cell.ref.path.removeprefix(f'{ROOT}{kind}')}"
         self._state: str | None = None  # as last stored; before that, as at the first message
 
-    async def restore(self, id_: str = "") -> tuple[int, str | None, str | None]:
-        """Give the object its stored state, if there is one; return the rest of `load`."""
-        version, state, message, reply = await self._store.load(self._name, id_)
-        if not id_ or state is not None:  # without a message, the object may be a new one
-            self._state = state
+    async def restore(self, message_id: str = "") -> StoredActor:
+        """Give the object its stored state, if there is one; return what the store has."""
+        stored = await self._store.load(self._name, message_id)
+        # Without a message the object may be a new one, to which an earlier state does not apply.
+        if not message_id or stored.state is not None:
+            self._state = stored.state
         await self._reset()
-        return version, message, reply
+        return stored
 
     async def _reset(self) -> None:
+        """Undo all changes of the object that are not stored."""
         if self._state is not None:
             await self._cell.finish(self._cell.actor.load_state(self._values.loads(self._state)))
 
@@ -91,44 +114,49 @@ class Persistence(Middleware):
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         envelope = cast("MessageEnvelope", ctx)
-        if not self._cell.actor.__effactor_persistent__:  # it stands in after a failed restart
+        if not self._cell.actor.__effactor_persistent__:  # a placeholder after a failed restart
             return await next_fn(ctx, message)
         if envelope.stream is not None:
             _refuse(envelope, TypeError("a persistent actor cannot stream its reply; use ask"))
         try:
-            for _ in range(ATTEMPTS):
-                reply = await self._attempt(envelope, message, next_fn)
-                if reply is not None or envelope.stashed:
-                    return reply and answer_of(self._values.loads_exit(reply))
+            return await self._handle(envelope, message, next_fn)
         except Exception as error:
-            if (failure := _of_the_store(error)) is None:
+            failure = _of_the_store(error)
+            if failure is None:
                 raise
-        else:
-            lost = f"others have changed {self._name} {ATTEMPTS} times in a row; try again later"
-            failure = StoreFailed(self._store.path, lost)
         return _refuse(envelope, failure)
 
-    async def _attempt(self, envelope: MessageEnvelope, message: Any, next_fn: Next) -> str | None:
+    async def _handle(self, envelope: MessageEnvelope, message: Any, next_fn: Next) -> Any:
+        """Handle a message until its reply is stored, and return that reply."""
+        for _ in range(ATTEMPTS):
+            reply = await self._attempt(envelope, message, next_fn)
+            if reply is not None:
+                return answer_of(self._values.loads_exit(reply.body))
+            if envelope.stashed:
+                return None
+        raise StoreFailed(
+            self._store.path,
+            f"others have changed {self._name} {ATTEMPTS} times in a row; try again later",
+        )
+
+    async def _attempt(
+        self, envelope: MessageEnvelope, message: Any, next_fn: Next
+    ) -> StoredReply | None:
         """Return the stored reply; None if another writer has won, or the message is stashed."""
-        cell, values, sent = self._cell, self._values, envelope.message
-        what = f"{values.name(class_of(sent))} {values.digest(sent)}"
-        version, first, reply = await self.restore(envelope.id)
-        if first is not None and first != what:
-            _check_repeat(envelope, first, what)
-        if reply is not None:
-            return reply
-        before = self._state = self._state or await self._encoded_state()
+        sent = envelope.message
+        fingerprint = f"{self._values.name(class_of(sent))} {self._values.digest(sent)}"
+        stored = await self.restore(envelope.id)
+        if stored.reply is not None:
+            _check_repeat(envelope, stored.reply.message, fingerprint)
+            return stored.reply
+        if self._state is None:
+            self._state = await self._encoded_state()
         _check_sender(envelope)
+        reply = None
         try:
             outcome = await _outcome(envelope, message, next_fn)
             if not envelope.stashed:
-                has_failed, reply = type(outcome) is FailedWith, values.dumps(outcome)
-                state = before if has_failed else await self._encoded_state()
-                row = envelope.id, cell.system.world.now().timestamp(), what, reply
-                if await self._store.save(self._name, version, state, row):
-                    self._state = state
-                else:
-                    reply = None
+                reply = await self._save(stored.version, envelope.id, fingerprint, outcome)
         except CancelledError:
             await self.restore(envelope.id)  # the transaction may have been committed
             raise
@@ -136,6 +164,21 @@ class Persistence(Middleware):
             await self._reset()
             raise
         await self._reset()
+        return reply
+
+    async def _save(
+        self, version: int, message_id: str, fingerprint: str, outcome: Exit[Any, Any]
+    ) -> StoredReply | None:
+        """Store an outcome with the state; return None if another writer has won."""
+        body = self._values.dumps(outcome)
+        state = self._state  # a failure does not change it
+        if state is None or type(outcome) is not FailedWith:
+            state = await self._encoded_state()
+        now = self._cell.system.world.now().timestamp()
+        reply = StoredReply(message_id, now, fingerprint, body)
+        if not await self._store.save(self._name, version, state, reply):
+            return None
+        self._state = state
         return reply
 
 
@@ -152,7 +195,8 @@ async def _outcome(envelope: MessageEnvelope, message: Any, next_fn: Next) -> Ex
 
 def _check_sender(envelope: MessageEnvelope) -> None:
     """Refuse a message whose sender has given up."""
-    cell, limit = envelope.cell, envelope.limit
+    cell = envelope.cell
+    limit = envelope.limit
     if limit is not None and limit < cell.system.time():  # its timer may have yet to fire
         waited = round(limit - envelope.sent, 3)
         envelope.refused = AskTimeout(cell.full_path, envelope.message, waited)
@@ -163,11 +207,16 @@ def _check_sender(envelope: MessageEnvelope) -> None:
         envelope.drop("its sender has given up")
 
 
-def _check_repeat(envelope: MessageEnvelope, first: str, what: str) -> None:
-    """Refuse an id that a message of another class has had, and warn of other fields."""
-    kind, got = first.partition(" ")[0], f"{envelope.cell.full_path} got {quoted(envelope.message)}"
-    text = f"{got} with the id {envelope.id!r} of a different {kind}; give each message its own id"
-    if kind != what.partition(" ")[0]:
+def _check_repeat(envelope: MessageEnvelope, first: str, repeated: str) -> None:
+    """Compare the fingerprints of two messages with one id: refuse another class, or warn."""
+    if first == repeated:
+        return
+    first_class = first.partition(" ")[0]
+    text = (
+        f"{envelope.cell.full_path} got {quoted(envelope.message)} with the id {envelope.id!r} of "
+        f"a different {first_class}; give each message its own id"
+    )
+    if first_class != repeated.partition(" ")[0]:
         _refuse(envelope, ValueError(text))
     envelope.cell.system.log.warning("%s; it is not handled, and gets the first reply", text)
 

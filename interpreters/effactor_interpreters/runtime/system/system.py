@@ -52,8 +52,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.metrics import Metrics
     from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.runtime.world import Store, Timer, World
+    from effactor_interpreters.runtime.world import Timer, World
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.values import Values
 
 _SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")

@@ -4,38 +4,36 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import sqlite3
-from functools import partial
 from threading import Lock, Thread
-from time import monotonic, sleep
 from typing import TYPE_CHECKING, Final, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._virtual import RegistryStore
-from effactor_interpreters.storage.database import is_locked
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage.database import LOCK_TIMEOUT
+from effactor_interpreters.storage.sqlite_files import (
+    IN_MEMORY,
+    connect,
+    is_inherited,
+    is_locked,
+    refuse_if_inherited,
+    retry_while_locked,
+)
 
 if TYPE_CHECKING:
-    import os
-    from collections.abc import Callable
+    from effactor_interpreters.storage.sqlite_files import FileConnection
 
-A = TypeVar("A")
-
-_BEGIN: Final = (
-    # Readers and a writer do not wait for each other, and a put is one small write.
-    "PRAGMA journal_mode = WAL",
-    "PRAGMA synchronous = NORMAL",
-    "CREATE TABLE IF NOT EXISTS virtual_actors (key TEXT PRIMARY KEY) WITHOUT ROWID",
-)
+_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS virtual_actors (key TEXT PRIMARY KEY) WITHOUT ROWID"
 _PUT: Final = "INSERT OR IGNORE INTO virtual_actors (key) VALUES (?)"
 _DELETE: Final = "DELETE FROM virtual_actors WHERE key = ?"
 _LIST: Final = "SELECT key FROM virtual_actors"
 
-_PATIENCE: Final = 30.0
-"""Seconds to wait for a process that has locked the file."""
-_LAST_PATIENCE: Final = 1.0
-"""The same when the store is closed."""
+_CLOSE_TIMEOUT: Final = 1.0
+"""Seconds that `close` waits for a process that has locked the file."""
 
 _log = logging.getLogger("effactor.virtual")
 
@@ -49,30 +47,31 @@ class SQLiteRegistryStore(RegistryStore):
     return at once, and the changes are written later. All work runs in worker threads, with one
     connection. In a simulation, use a `MemoryRegistryStore`.
 
+    The process may fork before the first use of the store. After a later fork, the calls of the
+    child raise `StoreFailed`. So do `put` and `delete` if the file was deleted or replaced.
+
     Args:
-        path: The file; it is created if it does not exist.
+        path: The file; it is created, with mode 0600, if it does not exist.
 
     Raises:
         sqlite3.OperationalError: If the file cannot be opened.
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Open the file."""
+        """Create the file, or check it."""
         self._path = path
+        self._location = IN_MEMORY if path == IN_MEMORY else os.path.realpath(path)
         # Only one thread at a time uses the file. A thread that has the lock does not wait for
         # other processes.
         self._lock = Lock()
         # What is not written yet: keys, and whether to keep or to forget them.
         self._late: dict[str, bool] = {}
         self._catches_up: bool = False
-        connection = sqlite3.connect(path, timeout=0, isolation_level=None, check_same_thread=False)
-        self._connection: sqlite3.Connection | None = connection
-        try:
-            for statement in _BEGIN:
-                _patiently(partial(connection.execute, statement))
-        except BaseException:
-            connection.close()
-            raise
+        self._is_closed: bool = False
+        self._connection: FileConnection | None = None
+        retry_while_locked(self._opened, LOCK_TIMEOUT)
+        if self._location != IN_MEMORY:
+            self._disconnect()  # a service may create its store at import, and then fork
 
     @override
     async def put(self, key: str) -> None:
@@ -87,9 +86,11 @@ class SQLiteRegistryStore(RegistryStore):
     @override
     async def list_all(self) -> list[str]:
         """List the keys, in alphabetical order."""
-        return await asyncio.to_thread(_patiently, self._list)
+        refuse_if_inherited(self._location)
+        return await asyncio.to_thread(retry_while_locked, self._list, LOCK_TIMEOUT)
 
     def _change(self, key: str, *, kept: bool) -> None:
+        refuse_if_inherited(self._location)  # first, because the lock may be inherited, too
         with self._lock:
             self._late[key] = kept
             if self._catches_up:
@@ -108,17 +109,18 @@ class SQLiteRegistryStore(RegistryStore):
         for key, kept in list(self._late.items()):
             connection.execute(_PUT if kept else _DELETE, (key,))
             del self._late[key]
+        connection.check_files()
 
     def _catch_up(self) -> None:
         def write() -> None:
             with self._lock:
-                if self._connection is not None:
+                if not self._is_closed:
                     self._write()
                 self._catches_up = False
 
         try:
-            _patiently(write)
-        except sqlite3.Error:
+            retry_while_locked(write, LOCK_TIMEOUT)
+        except (sqlite3.Error, StoreFailed):
             self._catches_up = False
             _log.exception("%r cannot be written; the next change is a new attempt", self)
 
@@ -127,19 +129,37 @@ class SQLiteRegistryStore(RegistryStore):
             written = {row[0]: True for row in self._opened().execute(_LIST)}
             return sorted(key for key, kept in (written | self._late).items() if kept)
 
-    def _opened(self) -> sqlite3.Connection:
-        if self._connection is None:
+    def _opened(self) -> FileConnection:
+        """Return the connection, and open it if need be."""
+        if self._is_closed:
             raise RuntimeError(
                 f"SQLiteRegistryStore: {quoted(self._path)} is closed; close the store only after "
                 "its system has shut down"
             )
+        if self._connection is None:
+            self._connection = connect(self._location)
+            try:
+                # Readers and a writer do not wait for each other, and a put is one small write.
+                self._connection.use_write_ahead_log()
+                self._connection.execute("PRAGMA synchronous = NORMAL")
+                self._connection.execute(_SCHEMA)
+            except BaseException:
+                self._disconnect()
+                raise
         return self._connection
+
+    def _disconnect(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
 
     def close(self) -> None:
         """Write all changes, and close the file. A second call does nothing."""
+        if is_inherited(self._location):
+            return  # the changes are the parent's
         try:
-            _patiently(self._close, _LAST_PATIENCE)
-        except sqlite3.Error:
+            retry_while_locked(self._close, _CLOSE_TIMEOUT)
+        except (sqlite3.Error, StoreFailed):
             text = "%r was closed, and its last %d changes were not saved"
             _log.exception(text, self, len(self._late))
             self._late.clear()
@@ -147,26 +167,11 @@ class SQLiteRegistryStore(RegistryStore):
 
     def _close(self) -> None:
         with self._lock:
-            if self._connection is not None:
+            if self._late and not self._is_closed:
                 self._write()
-                self._connection.close()
-                self._connection = None
+            self._disconnect()
+            self._is_closed = True
 
     @override
     def __repr__(self) -> str:
         return f"SQLiteRegistryStore({self._path!r})"
-
-
-def _patiently(action: Callable[[], A], seconds: float = _PATIENCE) -> A:
-    """Try again while another process has the file locked.
-
-    SQLite can wait by itself, but not when several processes make the same new file.
-    """
-    deadline = monotonic() + seconds
-    while True:
-        try:
-            return action()
-        except sqlite3.OperationalError as error:
-            if not is_locked(error) or monotonic() >= deadline:
-                raise
-        sleep(0.01)

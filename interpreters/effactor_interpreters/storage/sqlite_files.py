@@ -1,0 +1,175 @@
+"""Opens SQLite files, and notices where SQLite would lose writes without an error.
+
+Invariants:
+
+* A new file can be read only by its user. An existing file keeps its mode. SQLite gives the files
+  `-wal` and `-shm` the mode of their database.
+* A forked child refuses each file that was open at the fork, and never closes its connection.
+* `check_files` fails if the file or its write-ahead log was deleted or replaced.
+
+Rejected: opening the file anew in the child. SQLite counts its locks for the whole process, and a
+child inherits the counts but not the locks. So a new connection would take no lock either, and the
+parent would delete the write-ahead log under it.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import stat
+import threading
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from typing_extensions import override
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage.forks import never_finalize, watch_forks
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+A = TypeVar("A")
+
+IN_MEMORY: Final = ":memory:"
+
+
+class _ThisProcess:
+    """What all connections of a process share."""
+
+    def __init__(self) -> None:
+        self.inherited_paths: set[str] = set()
+        # Closing any descriptor of a file releases all locks of the process on it. So no thread
+        # may connect to a new file while the thread that creates it still has it open.
+        self.creating = threading.Lock()
+        watch_forks(self)
+
+    def after_fork(self) -> None:
+        self.creating = threading.Lock()  # a thread of the parent may have held it
+
+
+_process: Final = _ThisProcess()
+
+
+class FileConnection(sqlite3.Connection):
+    """A connection that knows its files. `connect` makes it."""
+
+    path: str = IN_MEMORY
+    _is_open: bool = True
+    _is_inherited: bool = False
+    _inodes: dict[str, int | None] | None = None
+
+    def use_write_ahead_log(self) -> None:
+        """Switch to the write-ahead log, and remember the files for `check_files`."""
+        self.execute("PRAGMA journal_mode = WAL").fetchall()
+        self.execute("PRAGMA user_version").fetchall()  # the first read creates the log
+        if self.path != IN_MEMORY:
+            self._inodes = {path: _inode(path) for path in (self.path, f"{self.path}-wal")}
+
+    def check_files(self) -> None:
+        """Raise `StoreFailed` if the next process would not find what this connection writes."""
+        for path, inode in (self._inodes or {}).items():
+            if _inode(path) != inode:
+                raise StoreFailed(
+                    self.path,
+                    f"{os.path.basename(path)} was deleted or replaced while it was open; stop all "  # noqa: PTH119
+                    "processes that use the store, put the right files there, and start them again",
+                )
+
+    def after_fork(self) -> None:
+        """Leave the connection to the parent."""
+        if self._is_open:
+            self._is_inherited = True
+            _process.inherited_paths.add(self.path)
+            never_finalize(self)
+
+    @override
+    def close(self) -> None:
+        if not self._is_inherited:
+            super().close()
+            self._is_open = False
+
+
+def connect(path: str, *, like: str | None = None) -> FileConnection:
+    """Open a file, or create it. The connection neither waits for locks nor begins transactions.
+
+    Args:
+        path: The real path of the file, or `IN_MEMORY`.
+        like: The file whose mode, user and group a new file gets; None for a private file.
+    """
+    refuse_if_inherited(path)
+    if path != IN_MEMORY:
+        # If the file does not exist after this, SQLite cannot create it either, and says why.
+        with _process.creating, suppress(OSError):
+            _create(path, like)
+    connection = sqlite3.connect(
+        path, timeout=0, isolation_level=None, check_same_thread=False, factory=FileConnection
+    )
+    if path != IN_MEMORY:
+        connection.path = path
+        watch_forks(connection)
+    return connection
+
+
+def refuse_if_inherited(path: str) -> None:
+    """Raise `StoreFailed` if the file was open when this process was forked."""
+    if is_inherited(path):
+        raise StoreFailed(
+            path,
+            "it was open when this process was forked, and SQLite would lose writes; fork before "
+            'the first use of the store, or start processes with the method "spawn"',
+        )
+
+
+def is_inherited(path: str) -> bool:
+    """Tell whether the file was open when this process was forked."""
+    return path in _process.inherited_paths
+
+
+def retry_while_locked(action: Callable[[], A], timeout: float) -> A:
+    """Repeat an action for some seconds while another connection has the lock. This blocks.
+
+    SQLite can wait by itself, but does not when several processes create the same file.
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            return action()
+        except sqlite3.Error as error:
+            if not is_locked(error) or time.monotonic() >= deadline:
+                raise
+        time.sleep(0.01)
+
+
+def error_code(error: Exception) -> int:
+    """Return SQLite's primary result code; 0 for an error that has none."""
+    extended_code: int = getattr(error, "sqlite_errorcode", 0)
+    return extended_code & 0xFF
+
+
+def is_locked(error: Exception) -> bool:
+    """Tell whether an error means that another connection has the lock."""
+    return error_code(error) == sqlite3.SQLITE_BUSY
+
+
+def _create(path: str, like: str | None) -> None:
+    """Create an empty file, which SQLite takes for a new database. It would let all users read."""
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    try:
+        if like is not None and hasattr(os, "fchown"):  # Windows has no modes
+            model = os.stat(like)  # noqa: PTH116
+            os.fchmod(descriptor, stat.S_IMODE(model.st_mode))
+            # Any member may set the group, but only root may set the user.
+            os.fchown(descriptor, -1, model.st_gid)
+            os.fchown(descriptor, model.st_uid, -1)
+    finally:
+        os.close(descriptor)
+
+
+def _inode(path: str) -> int | None:
+    """Identify the file that a path names now. No other file gets the number of an open one."""
+    try:
+        return os.stat(path).st_ino  # noqa: PTH116 - a `Path` would double the time of each check
+    except OSError:
+        return None

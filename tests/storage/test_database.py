@@ -1,0 +1,258 @@
+"""The invariants of the store in SQLite, and of the files under it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import sqlite3
+import stat
+import threading
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+import pytest
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+from effactor_interpreters.storage import database as database_module
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage.store import StoredActor, StoredReply
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Iterator
+    from pathlib import Path
+
+REPLY = StoredReply("first", 100.0, "Deposit 00", "5")
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> Path:
+    return tmp_path / "shop.db"
+
+
+@pytest.fixture
+async def database(file: Path) -> AsyncIterator[Database]:
+    opened = Database(str(file))
+    yield opened
+    opened.disown()
+    await opened.close()
+
+
+@pytest.fixture
+def _usual_umask() -> Iterator[None]:
+    before = os.umask(0o022)
+    yield
+    os.umask(before)
+
+
+def insert(name: str, error: Exception | None = None) -> Callable[[sqlite3.Connection], None]:
+    """Return a transaction that adds a row, and then raises the error if there is one."""
+
+    def write(connection: sqlite3.Connection) -> None:
+        connection.execute("INSERT INTO actors VALUES (?, 1, '')", [name])
+        if error is not None:
+            raise error
+
+    return write
+
+
+def names_in(file: Path) -> list[str]:
+    """List the committed rows, as another connection sees them."""
+    with closing(sqlite3.connect(file)) as other:
+        return [name for (name,) in other.execute("SELECT name FROM actors ORDER BY rowid")]
+
+
+def modes_beside(file: Path) -> dict[str, int]:
+    return {each.name: stat.S_IMODE(each.stat().st_mode) for each in file.parent.iterdir()}
+
+
+# ---------------------------------------------------------------- transactions
+
+
+@pytest.mark.parametrize(
+    ("pragma", "expected"), [("journal_mode", "wal"), ("synchronous", 2), ("fullfsync", 1)]
+)
+async def test_each_commit_is_synced_to_the_disk(
+    database: Database, pragma: str, expected: object
+) -> None:
+    # Only a cut of the power could show more. SQLite calls the level 2 FULL.
+    row = await database.transact(lambda db: db.execute(f"PRAGMA {pragma}").fetchone())
+    assert row == (expected,)
+
+
+async def test_a_transaction_returns_only_after_its_commit_and_the_loop_runs_meanwhile(
+    database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop = asyncio.get_running_loop()
+    has_begun = asyncio.Event()
+    may_end = threading.Event()
+
+    def slow_commit(connection: FileConnection) -> None:
+        loop.call_soon_threadsafe(has_begun.set)
+        may_end.wait(5)
+        sqlite3.Connection.commit(connection)
+
+    monkeypatch.setattr(FileConnection, "commit", slow_commit)
+    writing = asyncio.create_task(database.transact(insert("a")))
+    await has_begun.wait()
+    has_returned_early = writing.done()
+    may_end.set()
+    await writing
+    assert not has_returned_early
+
+
+async def test_transactions_that_wait_share_one_commit_in_the_order_of_their_calls(
+    database: Database, file: Path
+) -> None:
+    statements: list[str] = []
+    await database.transact(lambda db: db.set_trace_callback(statements.append))
+    statements.clear()
+    await asyncio.gather(*(database.transact(insert(name)) for name in "cab"))
+    assert statements.count("COMMIT") == 1
+    assert names_in(file) == ["c", "a", "b"]
+
+
+async def test_a_transaction_that_raises_is_rolled_back_and_its_neighbors_are_not(
+    database: Database, file: Path
+) -> None:
+    error = LookupError("no such run")
+    functions = [insert("a"), insert("b", error), insert("c")]
+    outcomes = await asyncio.gather(*map(database.transact, functions), return_exceptions=True)
+    assert outcomes == [None, error, None]
+    assert names_in(file) == ["a", "c"]
+
+
+async def test_an_error_of_sqlite_fails_and_undoes_all_transactions_of_its_commit(
+    database: Database, file: Path
+) -> None:
+    functions = [insert("a"), insert("b", sqlite3.OperationalError("the disk is gone"))]
+    outcomes = await asyncio.gather(*map(database.transact, functions), return_exceptions=True)
+    await database.transact(insert("c"))
+    assert [type(outcome) for outcome in outcomes] == [StoreFailed, StoreFailed]
+    assert names_in(file) == ["c"]
+
+
+async def test_the_loop_runs_while_another_connection_has_the_lock(
+    database: Database, file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(database_module, "LOCK_TIMEOUT", 3.0)  # for which a blocked loop would wait
+    with closing(sqlite3.connect(file, isolation_level=None)) as other:
+        other.execute("BEGIN IMMEDIATE")
+        writing = asyncio.create_task(database.transact(insert("a")))
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert not writing.done()
+    await writing
+    assert names_in(file) == ["a"]
+
+
+async def test_a_transaction_that_is_cancelled_while_it_waits_does_not_run(
+    database: Database, file: Path
+) -> None:
+    cancelled = asyncio.create_task(database.transact(insert("a")))
+    following = asyncio.create_task(database.transact(insert("b")))
+    await asyncio.sleep(0)
+    cancelled.cancel()
+    await following
+    assert names_in(file) == ["b"]
+
+
+async def test_closing_waits_for_transactions_and_a_later_one_opens_the_file_again(
+    database: Database, file: Path
+) -> None:
+    writing = asyncio.create_task(database.transact(insert("a")))
+    await asyncio.sleep(0)
+    await database.close()
+    assert names_in(file) == ["a"]
+    await writing
+    await database.transact(insert("b"))
+    assert names_in(file) == ["a", "b"]
+
+
+async def test_a_save_with_an_outdated_version_stores_neither_state_nor_reply(
+    database: Database,
+) -> None:
+    assert await database.save("ada", 0, "5", REPLY)
+    assert not await database.save("ada", 0, "7", REPLY._replace(id="second"))
+    assert await database.load("ada", "first") == StoredActor(1, "5", REPLY)
+    assert await database.load("ada", "second") == StoredActor(1, "5", None)
+
+
+async def test_only_one_database_owns_the_runs_of_a_file(database: Database, file: Path) -> None:
+    other = Database(str(file))
+    assert database.own(print)
+    assert not database.own(print)
+    assert not other.own(print)
+    database.disown()
+    assert other.own(print)
+    other.disown()
+
+
+# ---------------------------------------------------------------- the files
+
+
+def delete(file: Path) -> None:
+    file.unlink()
+
+
+def replace_by_a_backup(file: Path) -> None:
+    backup = file.with_name("backup")
+    shutil.copy(file, backup)
+    backup.replace(file)
+
+
+def create_for_the_group(file: Path) -> None:
+    file.touch()
+    file.chmod(0o660)
+
+
+def delete_the_log(file: Path) -> None:
+    file.with_name(f"{file.name}-wal").unlink()
+
+
+@pytest.mark.parametrize("damage", [delete, replace_by_a_backup, delete_the_log])
+async def test_nothing_is_confirmed_after_a_file_was_deleted_or_replaced(
+    database: Database, file: Path, damage: Callable[[Path], None]
+) -> None:
+    await database.transact(insert("a"))
+    damage(file)
+    with pytest.raises(StoreFailed, match="was deleted or replaced while it was open; stop all"):
+        await database.save("ada", 0, "5", REPLY)
+    with pytest.raises(StoreFailed, match="was deleted or replaced"):
+        await database.load("ada", REPLY.id)  # a retry must not find its reply
+
+
+async def test_a_registry_store_notices_that_its_file_was_deleted(file: Path) -> None:
+    with closing(SQLiteRegistryStore(file)) as store:
+        await store.put("a")
+        delete(file)
+        with pytest.raises(StoreFailed, match="was deleted or replaced"):
+            await store.put("b")
+
+
+@pytest.mark.usefixtures("_usual_umask")
+async def test_new_files_are_private(file: Path) -> None:
+    database = Database(str(file))
+    database.own(print)
+    await database.transact(insert("a"))
+    with closing(SQLiteRegistryStore(file.with_name("ids.db"))) as store:
+        await store.put("a")
+        modes = modes_beside(file)
+    database.disown()
+    await database.close()
+    assert len(modes) == 7  # two databases, each with -wal and -shm, and one -owner
+    assert set(modes.values()) == {0o600}
+
+
+@pytest.mark.usefixtures("_usual_umask")
+async def test_an_existing_file_keeps_its_mode_and_passes_it_on(file: Path) -> None:
+    create_for_the_group(file)
+    database = Database(str(file))
+    database.own(print)
+    await database.transact(insert("a"))
+    modes = modes_beside(file)
+    database.disown()
+    await database.close()
+    assert modes == {f"shop.db{end}": 0o660 for end in ("", "-wal", "-shm", "-owner")}

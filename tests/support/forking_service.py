@@ -1,0 +1,152 @@
+"""A service that forks: `python forking_service.py SCENARIO STORE`. It prints what happens."""
+
+# ruff: noqa: T201 - the tests read what it prints
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import os
+import sys
+from typing import TYPE_CHECKING, Any
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.postgres import Postgres
+from effactor_interpreters.storage.store import StoredReply
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from effactor_interpreters.storage.store import Store
+
+
+async def deposit(store: Store) -> None:
+    version = (await store.load("ada", "")).version
+    await store.save("ada", version, "", StoredReply(str(version), 0.0, "", ""))
+
+
+async def own(database: Database) -> None:
+    database.own(print)
+
+
+def attempt(call: Coroutine[Any, Any, object]) -> None:
+    try:
+        asyncio.run(call)
+    except StoreFailed as error:
+        print("refused" if "was forked" in error.reason else error, flush=True)
+    else:
+        print("confirmed", flush=True)
+
+
+def become_a_daemon(close: Callable[[], object]) -> None:
+    """Fork, and return in the child once the parent has closed its store and ended."""
+    reading, writing = os.pipe()
+    if os.fork():
+        close()
+        sys.exit()
+    os.close(writing)
+    os.read(reading, 1)
+
+
+def unused_database(path: str) -> None:
+    database = Database(path)
+    become_a_daemon(database.disconnect)
+    attempt(deposit(database))
+    os._exit(0)  # a crash
+
+
+def used_database(path: str) -> None:
+    database = Database(path)
+    attempt(own(database))
+    attempt(deposit(database))
+    become_a_daemon(database.disconnect)
+    attempt(deposit(database))
+    attempt(own(database))
+    attempt(database.start())
+    asyncio.run(database.close())
+
+
+def second_database(path: str) -> None:
+    async def open_anew() -> None:
+        await deposit(Database(path))
+
+    database = Database(path)
+    attempt(deposit(database))
+    become_a_daemon(database.disconnect)
+    attempt(open_anew())
+
+
+def child_that_exits_late(path: str) -> None:
+    """Another process writes and crashes, before a child with an outdated connection exits."""
+    database = Database(path)
+    attempt(deposit(database))
+    become_a_daemon(database.disconnect)
+    os.spawnl(os.P_WAIT, sys.executable, sys.executable, __file__, "crashing_writer", path)  # noqa: S606
+    database.disconnect()
+    del database
+    gc.collect()
+
+
+def crashing_writer(path: str) -> None:
+    database = Database(path)
+    attempt(deposit(database))
+    os._exit(0)
+
+
+def crashing_owner(path: str) -> None:
+    """The child outlives an owner that crashes, and another process becomes the owner."""
+    database = Database(path)
+    database.own(print)
+    become_a_daemon(lambda: os._exit(0))
+    os.spawnl(os.P_WAIT, sys.executable, sys.executable, __file__, "next_owner", path)  # noqa: S606
+
+
+def next_owner(path: str) -> None:
+    database = Database(path)
+    print("owns" if database.own(print) else "waits", flush=True)
+    database.disown()
+
+
+def unused_registry_store(path: str) -> None:
+    store = SQLiteRegistryStore(path)
+    become_a_daemon(store.close)
+    attempt(store.put("ada"))
+    os._exit(0)
+
+
+def used_registry_store(path: str) -> None:
+    store = SQLiteRegistryStore(path)
+    attempt(store.put("ada"))
+    become_a_daemon(store.close)
+    attempt(store.put("bob"))
+    attempt(store.list_all())
+    store.close()
+
+
+def used_postgres(url: str) -> None:
+    async def backend() -> int:
+        row = await store._fetch_row("SELECT pg_backend_pid()")  # pyright: ignore[reportPrivateUsage]
+        return int(row[0])
+
+    async def in_the_child() -> None:
+        await deposit(store)
+        print("shared" if await backend() == parents else "own", flush=True)
+        await store.close()
+
+    store = Postgres("test", url)
+    loop = asyncio.new_event_loop()
+    parents = loop.run_until_complete(backend())
+    if not os.fork():
+        asyncio.run(in_the_child())
+        gc.collect()
+        sys.exit()
+    os.wait()
+    print("kept" if loop.run_until_complete(backend()) == parents else "lost", flush=True)
+    loop.run_until_complete(store.close())
+    loop.close()
+
+
+if __name__ == "__main__":
+    globals()[sys.argv[1]](sys.argv[2])
