@@ -24,6 +24,7 @@ from effactor.stream_agents._system import AppSystem, Call, cron, every
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
+from effactor.topics._codecs import Codec
 from effactor.topics._topic import PAUSE, TRIES, check_tries
 
 if TYPE_CHECKING:
@@ -74,6 +75,7 @@ class App:
         lease: Seconds that a worker may take for an event. After that, another worker gets the
             event too, and changes and outputs of the first worker can be discarded.
         renames: The classes of events that were renamed, by their old names, as for `ActorSystem`.
+        codec: Your own types, as for `ActorSystem`. They apply to events, replies and tables.
         on_system: A function that is called with the app's `ActorSystem` before its first use, such
             as `trace_messages`.
     """
@@ -87,6 +89,7 @@ class App:
         value_serializer: Any = "json",
         lease: float = 60.0,
         renames: Mapping[str, type[Any]] | None = None,
+        codec: Codec | None = None,
         on_system: Callable[[ActorSystem], object] | None = None,
     ) -> None:
         if not isinstance(id, str) or not _ID.fullmatch(id):  # pyright: ignore[reportUnnecessaryIsInstance]
@@ -94,16 +97,18 @@ class App:
             raise ValueError(f"App: id must be {what}, got {quoted(id)}")
         check_type("App", "broker", broker, Broker | str | None, "a Broker or its URL")
         check_callable("App", "on_system", on_system, "a function", optional=True)
+        check_type("App", "codec", codec, Codec | None, "a Codec")
         self.id: Final = id
         self.on_system: Final = on_system
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
         self.lease: Final = number("App", "lease", lease, above=True)
         self.renames: Final = renames
+        self.codec: Final = codec or Codec()
         broker = broker or os.environ.get("EFFACTOR_BROKER", "")
         self._broker = _broker_of(broker) if isinstance(broker, str) else broker
         self._value_type = value_serializer
-        self.tables: Final = Tables(id)
+        self.tables: Final = Tables(id, self.codec)
         self.Table: Final = self.tables.table
         self._tasks: list[tuple[str, Call]] = []
         self._system: AppSystem | None = None

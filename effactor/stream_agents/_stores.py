@@ -148,6 +148,7 @@ class Store:
     def __post_init__(self) -> None:
         self.where: str = f"table {self.name!r}"
         self.system: System | None = None  # once the table has been restored
+        self._codec = self.changelog.codec  # from then on, with the system's renames
         self._early: list[tuple[Key, Any]] | None = None  # what comes while it is restored
         self.reset()
 
@@ -165,7 +166,9 @@ class Store:
         self.reset()
         early = self._early = []
         latest = await system.topics.broker.latest(self.changelog)
-        self._early, self.system = None, system
+        self._early = None
+        self.system = system
+        self._codec = self.changelog.codec.including(system.codec)
         for key, entry in (*latest.items(), *early):
             self.receive(key, entry)
         self._worker = uuid4().hex[:12]
@@ -178,7 +181,7 @@ class Store:
         if isinstance(entry, Encoded):
             name, data, _ = entry
             try:
-                entry = self.changelog.codec.decode(entry)
+                entry = self._codec.decode(entry)
                 if not isinstance(entry, self.changelog.classes):
                     raise Undecodable(name, data, "another program has written its changelog")
             except Undecodable as error:

@@ -44,7 +44,8 @@ class AppSystem:
 
     def __init__(self, app: App, broker: Broker | None) -> None:
         imported("App", "msgspec", "msgspec", "topics")
-        self.system: Final = system_of(ActorSystem(app.id, broker=broker, renames=app.renames))
+        public = ActorSystem(app.id, broker=broker, renames=app.renames, codec=app.codec)
+        self.system: Final = system_of(public)
         self.system.bind()
         if app.on_system is not None:
             app.on_system(self.system.public)

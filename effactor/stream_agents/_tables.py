@@ -24,6 +24,7 @@ from effactor.stream_agents._handling import Changes, current
 from effactor.stream_agents._stores import NONE, Entry, Store, can_change, check_key_type
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
 from effactor.streams._event_time import LONGEST, Windows
+from effactor.topics._codecs import Codec
 from effactor.topics._topic import Key, topic
 
 if TYPE_CHECKING:
@@ -232,9 +233,10 @@ class WindowedTable(Collection[Any], Generic[V]):
 class Tables:
     """The tables of an app in one process: it listens to their changelogs."""
 
-    def __init__(self, app: str) -> None:
-        """Begin without tables; *app* is the id of the app."""
+    def __init__(self, app: str, codec: Codec | None = None) -> None:
+        """Begin without tables; *app* is the id of the app, and *codec* has its own types."""
         self._app = app
+        self._codec = codec or Codec()
         self._stores: dict[str, Store] = {}  # by the name of the changelog
         self.timed: list[TimedStore] = []
         self._detach: list[Callable[[], None]] = []  # while it listens
@@ -320,7 +322,8 @@ class Tables:
         suffix = "changelog" if windows is None else "windows-changelog"
         changelog = topic(f"{self._app}-{name}-{suffix}", of[kind] | datetime | None, compact=True)
         hint = f"declare the type of its values, as in app.Table({name!r}, type=list[Order])"
-        changelog = replace(changelog, codec=changelog.codec.with_hint(hint), external=True)
+        codec = changelog.codec.including(self._codec).with_hint(hint)
+        changelog = replace(changelog, codec=codec, external=True)
         common = name, changelog, default, type, key_type
         store: Store
         if windows is not None:

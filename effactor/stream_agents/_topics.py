@@ -97,6 +97,7 @@ class AppTopic(Generic[V]):
         self.app: Final = app
         self.topics: Final = names
         self.codec: Codec = value_type if is_codec else Codec() if kind is object else Codec(kind)
+        self.codec = self.codec.including(app.codec)
         self.plain: Final[Topic[Any]] = topic(names[0], kind, codec=self.codec)
         accepted = object if kind is object else kind | Envelope
         number = 1 if partitions is None else whole_number(where, "partitions", partitions)

@@ -1,16 +1,16 @@
 """`Codec`: encodes messages as JSON, for brokers that connect processes.
 
 An encoded message contains the name of its type. Only declared types are decoded. Received data is
-never imported, evaluated or unpickled.
+never imported, evaluated or unpickled. The package `_json` writes and reads the JSON of each type.
 """
 
 from __future__ import annotations
 
-import re
 import typing
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from enum import Enum
 from functools import cached_property
 from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
@@ -19,106 +19,19 @@ from uuid import UUID
 from typing_extensions import TypeVar, override
 
 from effactor._arguments import imported
-from effactor._fields import fields, hidden_names_of
-from effactor._quoting import class_of, error_text, one_line, quoted
+from effactor._declared import declared_fields
+from effactor._quoting import error_text, quoted
 from effactor._type_hints import module_of, named, unaliased
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import T
-from effactor.traces._canonical import canonical
+from effactor.topics._reasons import why_changed, why_not
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
+    from effactor.topics._json.formats import Formats, JsonFormat
+
 Plain = TypeVar("Plain")
-
-_DEEPEST: Final = 50
-_STEP: Final = re.compile(r"\.(\w+)|\[(\d+)\]")
-
-
-def why_not(message: object, error: Exception, encode: Callable[[Any], object]) -> str:
-    """Return the reason why a message cannot be encoded or decoded."""
-    text = error_text(error)
-    # When msgspec decodes, it says where: "Expected `float`, got `str` - at `$.lines[0].price`".
-    where = text.partition(" - at `")[2].partition("[...]")[0]
-    path: list[Any] = [name or int(index) for name, index in _STEP.findall(where)]
-    part = message
-    while not where and len(path) < _DEEPEST and not isinstance(error, RecursionError):
-        failing = [step for step, inner in _parts(part).items() if _fails(encode, inner)]
-        if not failing:
-            break
-        path.append(failing[0])
-        part = _parts(part)[failing[0]]
-    place, value = _found(message, path)
-    return f"{place} is {value}: {text}" if place else text
-
-
-def why_changed(message: object, arrived: object) -> str:
-    """Return which part of a message changes by encoding and decoding; "" if it is equal."""
-    path = _change(message, arrived)
-    if path is None:
-        return ""
-    place, value = _found(message, path)
-    return f"{place or 'it'} is {value}, and would arrive as {_found(arrived, path)[1]}"
-
-
-def _fails(function: Callable[[Any], object], value: Any) -> bool:
-    try:
-        function(value)
-    except Exception:
-        return True
-    return False
-
-
-def _parts(value: Any) -> dict[Any, Any]:
-    """Return the fields of an object, or the items of a container."""
-    found = fields(value)
-    if found is not None:
-        return dict(found)
-    cls, items = class_of(value), value
-    if issubclass(cls, list | tuple):
-        items = enumerate(value)
-    return dict(items) if issubclass(cls, list | tuple | dict) else {}
-
-
-def _change(one: Any, other: Any) -> list[Any] | None:
-    """Return the way to the first part that is not equal; None if all are."""
-    if _is_equal(one, other):
-        return None
-    parts, others = _parts(one), _parts(other)
-    if type(one) is not type(other) or parts.keys() != others.keys():
-        return []
-    # Equal text have NaN and NaN, and objects whose class does not say when they are equal.
-    if not parts and canonical(one) != canonical(other):
-        return []
-    for step, part in parts.items():
-        path = _change(part, others[step])
-        if path is not None:
-            return [step, *path]
-    return None
-
-
-def _is_equal(one: Any, other: Any) -> bool:
-    try:
-        return bool(one == other)
-    except Exception:  # such as arrays, whose parts are compared one by one
-        return False
-
-
-def _found(message: object, path: list[Any]) -> tuple[str, str]:
-    """Write where a part of a message is, and the part, unless its class hides it."""
-    place, part, is_hidden = "", message, False
-    for step in path:
-        parts = _parts(part)
-        if step not in parts:  # a field that has another name in JSON
-            break
-        if fields(part) is None:
-            place += f"[{quoted(step, 50)}]"
-        else:
-            is_hidden |= step in hidden_names_of(class_of(part))
-            place += f".{step}"
-        part = parts[step]
-    value = f"<{type(part).__name__}>" if is_hidden else quoted(part)
-    return one_line(place.removeprefix("."), 200), value
 
 
 class Encoded(NamedTuple):
@@ -185,21 +98,27 @@ class _Form(NamedTuple):
         """The class of the messages: `list` for `list[Price]`."""
         return typing.get_origin(self.type) or self.type
 
+    def format(self, formats: Formats) -> JsonFormat:
+        """Return how its messages are written and read."""
+        if self.encode is None or self.decode is None:
+            return formats.declared(self.type)
+        return formats.converted(self.cls, Conversion(self.name, self.encode, self.decode))
+
 
 @final
 @dataclass(frozen=True, init=False, repr=False)
 class Codec:
     """Encodes and decodes messages of declared types: `Codec(Price, Trade)`.
 
-    Types may be dataclasses, pydantic models, attrs classes, msgspec structs, enums, named tuples,
-    and containers such as `list[Price]`. For other types use `with_`. Every codec supports str,
-    bytes, int, float, bool, None, list, dict, tuple, datetime, date, time, timedelta, UUID and
-    Decimal. A codec that declares `list[Price]` supports no other lists.
+    The page on values lists the types that need no code. For other types use `with_`. Every codec
+    supports str, bytes, int, float, bool, None, list, dict, tuple, datetime, date, time, timedelta,
+    UUID and Decimal. A codec that declares `list[Price]` supports no other lists.
 
     Encoding requires msgspec: `pip install 'effactor[topics]'`.
     """
 
     _forms: tuple[_Form, ...]
+    _renames: tuple[tuple[str, type[Any]], ...] = ()
     _hint: str = field(default="", compare=False)
 
     def __init__(self, *types: Any) -> None:
@@ -220,8 +139,11 @@ class Codec:
                 raise ValueError(
                     f"Codec: {both}; set a name with codec.with_({named(form.type)}, name=...)"
                 )
-            forms[form.name] = form
+            if form.encode is not None or other.encode is None:  # declaring it again keeps them
+                forms[form.name] = form
         object.__setattr__(self, "_forms", tuple(forms.values()))
+        renames = [pair for each in types if isinstance(each, Codec) for pair in each._renames]  # noqa: SLF001
+        object.__setattr__(self, "_renames", tuple(dict(renames).items()))
 
     def with_(
         self,
@@ -231,10 +153,10 @@ class Codec:
         encode: Callable[[T], Plain] | None = None,
         decode: Callable[[Plain], T] | None = None,
     ) -> Codec:
-        """Return a codec with an additional type: `codec.with_(Path, encode=str, decode=Path)`.
+        """Return a codec with an additional type: `codec.with_(Money, encode=str, decode=Money)`.
 
         Args:
-            type: The type. If msgspec does not support it, it may also be part of other messages.
+            type: The type. Its functions also apply where it is part of other messages.
             name: The encoded name; "" for its module and its name. If a type has several names, its
                 messages are sent with the last name and received with every name.
             encode: Converts a message to JSON data: text, numbers, lists, dicts.
@@ -249,7 +171,7 @@ class Codec:
                 f"codec.with_({named(type)}): set both functions, encode and decode, or neither"
             )
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
-        return Codec(*self._forms, *forms)
+        return Codec(self, *forms)
 
     def with_hint(self, hint: str) -> Codec:
         """Return an equal codec whose `Unencodable` errors end with this way out.
@@ -260,6 +182,36 @@ class Codec:
         object.__setattr__(codec, "_hint", f"; {hint}")
         return codec
 
+    def with_renames(self, renames: Mapping[str, type[Any]]) -> Codec:
+        """Return a codec that also reads the former names of its classes, such as `shop.Order`.
+
+        :meta private:
+        """
+        codec = Codec(self)
+        object.__setattr__(codec, "_renames", tuple(renames.items()))
+        return codec
+
+    def including(self, registered: Codec) -> Codec:
+        """Add the types of a system's codec. Where both have functions, those of this one count.
+
+        :meta private:
+        """
+        if not registered._forms and not registered._renames:
+            return self
+        if registered not in self._combined:
+            codec = Codec(self, *(form for form in registered._forms if self._lacks(form)))
+            object.__setattr__(codec, "_renames", registered._renames)
+            object.__setattr__(codec, "_hint", self._hint)
+            self._combined[registered] = self if codec == self else codec
+        return self._combined[registered]
+
+    def supports(self, cls: type[Any]) -> bool:
+        """Tell whether messages of a class have a declared type.
+
+        :meta private:
+        """
+        return self._form_of(cls) is not None
+
     def encode(self, message: object) -> Encoded:
         """Encode a message as JSON, and check that decoding returns an equal message.
 
@@ -267,22 +219,28 @@ class Codec:
             Unencodable: If this is impossible. The error names the part of the message and the
                 reason.
         """
-        form = self._writers.get(type(message))
+        form = self._form_of(type(message))
         if form is None:
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
-        name, write = form
-        try:
-            data = write(message)
-            why = why_changed(message, self._readers[name](data))
-        except (MemoryError, Unencodable):  # the second is of the value in an envelope
-            raise
-        except Exception as error:
-            why = why_not(message, error, self._encoder.encode)
-            raise Unencodable(message, why + self._hint) from error
-        if why:
-            raise Unencodable(message, why + self._hint)
-        return Encoded(name, data)
+        writers, read = self._formats[form.name]
+        reasons: list[str] = []
+        cause: Exception | None = None
+        for write in writers:
+            try:
+                data = write(message)
+                why = why_changed(message, read(data))
+            except (MemoryError, Unencodable):  # the second is of the value in an envelope
+                raise
+            except Exception as error:
+                # The last writer says where it has failed; with msgspec's, the part is searched.
+                why = why_not(message, error, None if write is writers[-1] else write)
+                cause = cause or error
+            else:
+                if not why:
+                    return Encoded(form.name, data)
+            reasons.append(why)
+        raise Unencodable(message, reasons[0] + self._hint) from cause
 
     def decode(self, encoded: Encoded) -> Any:
         """Decode a message.
@@ -297,13 +255,13 @@ class Codec:
         Raises:
             Undecodable: If the message is not valid.
         """
-        name = encoded.type_name
-        read = self._readers.get(name) or self._moved.get(name.partition(":")[2])
-        if read is None:
+        name = self._present_name(encoded.type_name)
+        found = self._formats.get(name) or self._moved.get(name.partition(":")[2])
+        if found is None:
             names = quoted([form.name for form in self._forms])
             raise Undecodable(*encoded[:2], f"the codec has no type with this name, only {names}")
         try:
-            return read(encoded.data)
+            return found.read(encoded.data)
         except MemoryError:  # no fault of the message
             raise
         except Exception as error:
@@ -314,37 +272,42 @@ class Codec:
 
         :meta private:
         """
-        is_its = issubclass(self._classes.get(encoded.type_name, object), (cls, Envelope))
-        form = None if is_its else self._writers.get(cls)
-        return encoded if form is None else Encoded(form[0], encoded.data)
+        named_class = self._classes.get(self._present_name(encoded.type_name), object)
+        is_its = issubclass(named_class, (cls, Envelope))
+        form = None if is_its else self._forms_by_class.get(cls)
+        return encoded if form is None else Encoded(form.name, encoded.data)
 
     @cached_property
     def _classes(self) -> dict[str, Any]:
         return {form.name: form.cls for form in (*_UNDECLARED, *self._forms)}
 
     @cached_property
-    def _readers(self) -> dict[str, Callable[[bytes], Any]]:
-        forms = (_Form(Any, ""), *_UNDECLARED, *self._forms)
-        return {form.name: self._reader(form) for form in forms}
+    def _forms_by_class(self) -> dict[Any, _Form]:
+        return {form.cls: form for form in (*_UNDECLARED, *self._forms)}
 
     @cached_property
-    def _moved(self) -> dict[str, Callable[[bytes], Any]]:
-        """The readers by the names without their modules, where only one type has such a name."""
+    def _combined(self) -> dict[Codec, Codec]:
+        """The results of `including`."""
+        return {}
+
+    @cached_property
+    def _formats(self) -> dict[str, JsonFormat]:
+        _msgspec()  # says what to install
+        from effactor.topics._json.formats import Formats
+
+        formats = Formats(self.conversions, dict(self._renames))
+        forms = (_Form(Any, ""), *_UNDECLARED, *self._forms)
+        return {form.name: form.format(formats) for form in forms}
+
+    @cached_property
+    def _moved(self) -> dict[str, JsonFormat]:
+        """The formats by the names without their modules, where only one type has such a name."""
         forms = [(form.name.partition(":")[2], form) for form in self._forms if ":" in form.name]
         return {
-            short: self._readers[form.name]
+            short: self._formats[form.name]
             for short, form in forms
             if all(other.type == form.type for its, other in forms if its == short)
         }
-
-    @cached_property
-    def _writers(self) -> dict[Any, tuple[str, Callable[[Any], bytes]]]:
-        forms = (*_UNDECLARED, *self._forms)
-        return {form.cls: (form.name, self._writer(form.encode)) for form in forms}
-
-    @cached_property
-    def _encoder(self) -> Any:
-        return _msgspec().json.Encoder(enc_hook=self._encode_part)
 
     @cached_property
     def conversions(self) -> Mapping[type[Any], Conversion]:
@@ -359,39 +322,29 @@ class Codec:
             if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
         }
 
-    def _writer(self, encode: Callable[[Any], Any] | None) -> Callable[[Any], bytes]:
-        write: Callable[[Any], bytes] = self._encoder.encode
-        return write if encode is None else lambda message: write(encode(message))
+    def _present_name(self, name: str) -> str:
+        """Replace a former name of a declared type."""
+        if not self._renames or name in self._classes:
+            return name
+        form = self._forms_by_class.get(dict(self._renames).get(name.replace(":", ".")))
+        return name if form is None else form.name
 
-    def _reader(self, form: _Form) -> Callable[[bytes], Any]:
-        json, decode = _msgspec().json, form.decode
-        if decode is not None:
-            return lambda data: decode(json.decode(data))
-        read: Callable[[bytes], Any] | None = getattr(form.type, "model_validate_json", None)
-        try:
-            return read or json.Decoder(form.type, dec_hook=self._decode_part).decode
-        except Exception as error:
-            raise TypeError(f"{_needs_functions(form.type)}; {error}") from error
+    def _form_of(self, cls: Any) -> _Form | None:
+        """Find how messages of a class are sent. A `PosixPath` is sent as a `Path`."""
+        forms = self._forms_by_class
+        if cls in forms:
+            return forms[cls]
+        if declared_fields(cls) is not None or issubclass(cls, (Enum, list, tuple, dict)):
+            return None  # it would lose its class, and still be equal
+        return next((forms[base] for base in cls.__mro__[:-1] if base in forms), None)
 
-    def _encode_part(self, value: Any) -> Any:
-        """Return what JSON can hold instead of a value that msgspec does not know."""
-        for base in type(value).__mro__:
-            if base in self.conversions:
-                return self.conversions[base].encode(value)
-        if hasattr(value, "model_dump_json"):  # pydantic's
-            return _msgspec().Raw(value.model_dump_json(by_alias=True, round_trip=True).encode())
-        raise TypeError(_needs_functions(type(value)))
-
-    def _decode_part(self, kind: Any, plain: Any) -> Any:
-        """Return the value again."""
-        kind = typing.get_origin(kind) or kind
-        if kind in self.conversions:
-            return self.conversions[kind].decode(plain)
-        if issubclass(kind, datetime):  # what the name stands for in a simulation
-            return _msgspec().convert(plain, datetime)
-        if not hasattr(kind, "model_validate_json"):
-            raise TypeError(_needs_functions(kind))
-        return kind.model_validate_json(_msgspec().json.encode(plain))
+    def _lacks(self, form: _Form) -> bool:
+        """Tell whether a form of another codec adds something, and contradicts nothing."""
+        if any(own.name == form.name and own.type != form.type for own in self._forms):
+            return False
+        if form.encode is None:
+            return all(own.cls is not form.cls for own in self._forms)
+        return form.cls not in self.conversions
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:
@@ -400,18 +353,6 @@ class Codec:
     @override
     def __repr__(self) -> str:
         return f"Codec({', '.join(form.name for form in self._forms)})"
-
-
-def renamed(codec: Codec, encoded: Encoded, renames: Mapping[str, type[Any]]) -> Encoded:
-    """Replace a former name of a type that the codec declares by its present name."""
-    cls = renames.get(encoded.type_name.replace(":", "."))
-    names = codec._classes  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
-    present = [name for name in names if names[name] is cls and encoded.type_name not in names]
-    return Encoded(present[-1], encoded.data) if present else encoded
-
-
-def _needs_functions(kind: Any) -> str:
-    return f"{named(kind)} needs functions: codec.with_({named(kind)}, encode=..., decode=...)"
 
 
 def _forms_of(given: Any) -> Iterator[_Form]:

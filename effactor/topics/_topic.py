@@ -11,10 +11,11 @@ from zlib import crc32
 from typing_extensions import TypeVar
 
 from effactor._arguments import check_callable, check_choice, check_type, count, number
-from effactor._quoting import quoted
+from effactor._quoting import error_text, quoted
 from effactor._type_hints import named
 from effactor.actors._handler import message_types
 from effactor.errors import Undecodable as UndecodableError
+from effactor.errors import Unencodable
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
 from effactor.topics._codecs import Codec, Encoded, Envelope
@@ -123,8 +124,13 @@ class Topic(Generic[Published]):
         """
         if type(message) is self._only is bytes:
             return Encoded("", message)
-        encoded = self.codec.encode(message)  # which also refuses text that is no Unicode
-        return Encoded("", message.encode()) if type(message) is self._only is str else encoded
+        if type(message) is self._only is str:
+            try:
+                return Encoded("", message.encode())
+            except UnicodeEncodeError as error:
+                reason = f"a topic of text has UTF-8 ({error_text(error)}); put it into a dataclass"
+                raise Unencodable(message, reason) from None
+        return self.codec.encode(message)
 
     def decode(self, encoded: Encoded) -> Any:
         """Decode a message. Without a name it has the topic's one type, or else is plain JSON.

@@ -355,7 +355,7 @@ def test_errors_of_python_and_effactor_come_back_as_they_were_raised(run: Run) -
     assert [(repr(each), str(each)) for each in same] == [
         (repr(each), str(each)) for each in ERRORS[:-1]
     ]
-    assert (type(escaped), str(escaped)) == (ValueError, r"a file name that is no text: \udcff")
+    assert (type(escaped), str(escaped)) == (ValueError, "a file name that is no text: \udcff")
 
 
 def test_a_tell_without_waiting_is_confirmed_before_the_system_ends(run: Run) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import os
+import subprocess
 import sys
 from typing import TYPE_CHECKING, Any
 
@@ -83,7 +84,7 @@ def child_that_exits_late(path: str) -> None:
     database = Database(path)
     attempt(deposit(database))
     become_a_daemon(database.disconnect)
-    os.spawnl(os.P_WAIT, sys.executable, sys.executable, __file__, "crashing_writer", path)  # noqa: S606
+    subprocess.run([sys.executable, __file__, "crashing_writer", path], check=True)
     database.disconnect()
     del database
     gc.collect()
@@ -100,7 +101,7 @@ def crashing_owner(path: str) -> None:
     database = Database(path)
     database.own(print)
     become_a_daemon(lambda: os._exit(0))
-    os.spawnl(os.P_WAIT, sys.executable, sys.executable, __file__, "next_owner", path)  # noqa: S606
+    subprocess.run([sys.executable, __file__, "next_owner", path], check=True)
 
 
 def next_owner(path: str) -> None:

@@ -230,7 +230,7 @@ WRONG: Any = "12"
             Order(lines=[], by_day={date.max: WRONG}),
             "by_day is {datetime.date(9999, 12, 31): '12'}",
         ),
-        (Price("A", float("nan")), "usd is nan: ValidationError: Expected `float`, got `null`"),
+        (Order(lines=[], notes=float("nan")), "notes is nan, and would arrive as None"),
         (Tick(WRONG), "Expected `object`, got `str` - at `$.lastPrice`"),
         ({1: 2}, "it is {1: 2}, and would arrive as {'1': 2}"),
         (CYCLE, "RecursionError: maximum recursion depth exceeded"),
@@ -297,10 +297,15 @@ def test_functions_serve_messages_and_their_parts() -> None:
         assert codec.decode(codec.encode(message)) == message
 
 
-def test_a_part_needs_functions_for_the_type_that_its_class_declares() -> None:
-    codec = Codec(Transfer).with_(type(Path()), encode=str, decode=Path)
-    with pytest.raises(Unencodable, match=re.escape("codec.with_(Path, encode=..., decode=...)")):
-        codec.encode(Transfer(ACCOUNT, None))
+def test_a_part_of_an_unknown_type_says_how_to_register_it() -> None:
+    text = r"content is .*: .*Harmful needs functions; write ActorSystem\(codec=Codec\(\).with_\("
+    with pytest.raises(Unencodable, match=text):
+        Codec(Box[Harmful]).encode(Box(Harmful()))
+
+
+def test_a_ref_that_has_a_meaning_only_in_its_system_is_refused() -> None:
+    with pytest.raises(Unencodable, match="/bank would name another actor in another process"):
+        Codec(Transfer).encode(Transfer(ACCOUNT, ActorRef.at("/bank")))
 
 
 def test_a_type_can_be_renamed_while_old_messages_are_on_their_way() -> None:
@@ -353,7 +358,7 @@ def test_a_message_of_any_depth_arrives_or_is_refused() -> None:
 
 @dataclass
 class Payment:
-    by: Price | Trade
+    by: Callable[[], None]  # imported only for type checkers
 
 
 @pytest.mark.parametrize(
@@ -365,7 +370,7 @@ class Payment:
         # Not `Undecodable`: no message is at fault.
         (
             lambda: Codec(Payment).decode(Encoded("int", b"1")),
-            "Payment needs functions: codec.with_",
+            "name 'Callable' is not defined",
         ),
     ],
 )

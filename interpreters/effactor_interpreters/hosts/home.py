@@ -168,6 +168,7 @@ class ToHost(MailLink):
     ) -> Any:
         """Publish a message of the actor *by*."""
         sender = by and self.system.find(by)
+        topic = self.system.topics.with_system_codec(topic)
         with using(self.system.carrier.continued(trace)):
             waits = self.system.topics.broker.publish(topic, message, key, sender, *more)
         return waits and follow(answer, asyncio.ensure_future(waits))

@@ -124,8 +124,11 @@ class PendingRequests:
             self._take(request, kind, data)
 
     def _take(self, request: Request, kind: bytes, data: bytes) -> None:
-        message, envelope, codec = request.message, request.envelope, self._codec
-        read = envelope and envelope.cell.system.topics.decode
+        message = request.message
+        envelope = request.envelope
+        codec = self._codec
+        if envelope is not None:
+            codec = codec.including(envelope.cell.system.codec)
         del self.requests[request.number]
         try:
             if kind == b"refused":
@@ -133,9 +136,9 @@ class PendingRequests:
             elif kind == b"raised":
                 handler_failed(request.reply, read_error(message, data, request.path, codec))
             elif kind == b"failure":
-                handler_failed(request.reply, Failed(read_reply(message, data, codec, read)))
+                handler_failed(request.reply, Failed(read_reply(message, data, codec)))
             else:
-                request.reply.set_result(read_reply(message, data, codec, read) if data else None)
+                request.reply.set_result(read_reply(message, data, codec) if data else None)
         except Exception as error:  # it cannot be decoded
             handler_failed(request.reply, error)
 
@@ -325,9 +328,10 @@ class RemoteActors:
             unsent = self._session.unsent + sum(len(way.waiting) for way in self._ways.values())
             if unsent > MOST_UNSENT:
                 raise MailboxFull(path, message, MOST_UNSENT)
-            name, data, _ = write(message, self._codec)
+            codec = self._codec.including(envelope.cell.system.codec)
+            name, data, _ = write(message, codec)
             # With its id: a persistent actor knows the message again, wherever it has been.
-            options = write_options(envelope, self._codec) | {"id": envelope.id}
+            options = write_options(envelope, codec) | {"id": envelope.id}
         except Exception as error:
             if what != "ask" and again is None:  # else its sender has gone on
                 raise

@@ -14,6 +14,7 @@ from effactor._type_hints import module_of
 from effactor.actors._message import declared
 from effactor.errors import AskFailed, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._json.errors import new_error
 from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ def write(value: Any, codec: Codec) -> Encoded:
     Raises:
         Unencodable: If it would not arrive as an equal one.
     """
-    return codec_of((class_of(value),), codec).encode(value)
+    cls = class_of(value)
+    return (codec if codec.supports(cls) else codec_of((cls,), codec)).encode(value)
 
 
 def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
@@ -72,13 +74,13 @@ def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
     return pack(write(reply, reply_codec(class_of(message), others)))
 
 
-def read_reply(message: Any, packed: bytes, others: Codec, read: Any) -> Any:
-    """Decode what `write_reply` has returned, with a function that may know renames."""
+def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
+    """Decode what `write_reply` has returned."""
     encoded = unpack(packed)
     try:
-        return (read or Codec.decode)(reply_codec(class_of(message), others), encoded)
+        return reply_codec(class_of(message), others).decode(encoded)
     except Undecodable as error:
-        hint = "declare it in the message, as in Message[Reply], or in RedisBroker(codec=...)"
+        hint = "declare it in the message, as in Message[Reply], or in ActorSystem(codec=...)"
         raise Undecodable(*encoded[:2], f"{error.reason}; {hint}") from None
 
 
@@ -149,19 +151,8 @@ def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception
             continue
         for each in (args, [described["text"]]):
             with suppress(TypeError, ValueError):  # some built-in errors check their arguments
-                return _made(kind, each, attributes)
+                return new_error(kind, each, attributes)
     return RuntimeError(described["line"])
-
-
-def _made(kind: type[Exception], args: list[Any], attributes: dict[str, Any]) -> Exception:
-    """Make an error without a constructor of the user's, whose parameters may be others."""
-    error = kind.__new__(kind, *args)
-    built_in = next(base for base in kind.__mro__ if base.__module__ == "builtins")
-    built_in.__init__(error, *args)  # type: ignore[misc] # of a class, not an instance
-    if kind is not built_in:
-        object.__setattr__(error, "args", tuple(args))  # all, whatever the base has made of them
-    vars(error).update(attributes)
-    return error
 
 
 def _name(kind: type[Any]) -> str:

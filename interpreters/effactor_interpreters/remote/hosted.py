@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
 
 
-_DECLARE = "declare the class in a handler of the actor, or write RedisBroker(..., codec=...)"
+_DECLARE = "declare the class in a handler of the actor, or write ActorSystem(codec=Codec(...))"
 
 
 @final
@@ -43,6 +43,11 @@ class RemoteReply:
         self._codec = codec
         self._is_over = False
         self._undo: list[Callable[[Any], object]] = []
+
+    def answers(self, message: Any, system: System) -> None:
+        """Learn the message, and the system whose registered types the reply may have."""
+        self.message = message
+        self._codec = self._codec.including(system.codec)
 
     def done(self) -> bool:
         """Tell whether it is settled, or the sender has stopped waiting."""
@@ -159,7 +164,8 @@ class HostedActors:
         elif (cell := cell or system.activations.at(path)) is None:
             reply.set_exception(system.missing(path, None, suggests=False))
         else:
-            reply.message, reply.cell = self._decode(cell, Encoded(about["type"], data)), cell
+            reply.answers(self._decode(cell, Encoded(about["type"], data)), system)
+            reply.cell = cell
             deliver = _tell if about["what"].startswith("tell") else _ask
             deliver(cell, about, reply)
 

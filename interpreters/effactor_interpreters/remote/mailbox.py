@@ -198,7 +198,7 @@ class MailboxConsumer(GroupConsumer):
             reply = None
             if ask:
                 reply = RemoteActors.of(self._inbox.broker).hosted.reply_to(ask)
-                reply.message = message
+                reply.answers(message, system)
             kind: Any = "ask" if ask else "tell"
             envelope = MessageEnvelope(cell, message, kind, None, options, None)
             if sent is not None:
@@ -314,7 +314,7 @@ class RedisInbox(Inbox):
         self.broker: RedisBroker = broker
         self._pending = RemoteActors.of(self.broker).pending
         rules: Any = mailbox.subscription
-        codec = codec_of(actor.behavior.message_types, mailbox.codec)
+        codec = codec_of(actor.behavior.message_types, mailbox.codec).including(actor.system.codec)
         self._topic = topic(rules.topics.name, object, codec=codec)
         self._outbox = Outbox(mailbox, broker, self._topic)
         self.broker.session.beats.append(self._check)

@@ -326,6 +326,7 @@ class ActorSystem:
             system.ending.check_outside("cannot publish messages any more")
         sender: Any = current_tasks.get(system.loop) if system.native else system.current_cell()
         sender = sender.front if isinstance(sender, Cell) else None
+        topic = subscriptions.with_system_codec(topic)
         waits = subscriptions.broker.publish(topic, message, key, sender)
         system.told += 1
         if waits is not None:

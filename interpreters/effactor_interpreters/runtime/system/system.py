@@ -136,7 +136,7 @@ class System(Registry):
         self.codec: Codec = codec or Codec()
         self.renames = renames
         if renames is not None:
-            _ = self.values  # which checks them
+            self.codec = self.codec.with_renames(self.values.renames)  # which has checked them
         self.metrics: Metrics | None = None
         self.run_counters: list[Callable[[], Awaitable[dict[str, int]]]] = []  # of open `Durable`s
         self.machines: WeakKeyDictionary[Any, object] = WeakKeyDictionary()  # of durable runs

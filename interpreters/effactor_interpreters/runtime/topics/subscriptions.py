@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.actors._envelope import SendOptions
 from effactor.errors import Undecodable
 from effactor.streams._event_time import Late
-from effactor.topics._codecs import Codec, Encoded, renamed
+from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor.topics._topic import Topic, route
 from effactor_interpreters.brokers.memory import MemoryBroker
@@ -53,6 +54,13 @@ class Loop(Protocol):
         ...
 
 
+class _Extended(NamedTuple):
+    """A topic as its user has declared it, and with the types that its system has registered."""
+
+    declared: Topic[Any]
+    extended: Topic[Any]
+
+
 class Subscriptions:
     """The subscriptions of one system: a `Listener` of its broker."""
 
@@ -74,6 +82,7 @@ class Subscriptions:
         # What `route` has returned, by topic; for senders that have subscribed, by both.
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
+        self._with_system_codec: dict[str, _Extended] = {}  # by the name of the topic
         self._lanes: dict[Subscription[Any], Lanes] = {}
         self.groups: Final[dict[tuple[str, str], None]] = {}  # it has joined: topic and name
         self.consuming: set[asyncio.Task[None]] = set()  # those that give messages to actors
@@ -174,13 +183,24 @@ class Subscriptions:
                 if subscription.undecodable == "stop":
                     self.unsubscribe(subscription, subscriber)
 
+    def with_system_codec(self, topic: Topic[Any]) -> Topic[Any]:
+        """Return a topic that also knows the types of `ActorSystem(codec=...)`."""
+        codec = topic.codec.including(self.system.codec)
+        if codec is topic.codec:
+            return topic
+        known = self._with_system_codec.get(topic.name)
+        if known is None or known.declared is not topic:
+            if len(self._with_system_codec) >= _MOST_ROUTES:
+                self._with_system_codec.clear()
+            known = _Extended(topic, replace(topic, codec=codec))
+            self._with_system_codec[topic.name] = known
+        return known.extended
+
     def decode(self, codec: Codec | Topic[Any] | None, encoded: Encoded) -> Any:
-        """Decode a message whose class may be among the `renames`; None is for Python's types."""
-        codec = codec or _BUILTINS
-        if self.system.renames:
-            known = codec if isinstance(codec, Codec) else codec.codec
-            encoded = renamed(known, encoded, self.system.values.renames)
-        return codec.decode(encoded)
+        """Decode a message with the system's types and renames; None is for Python's types."""
+        if isinstance(codec, Topic):
+            return self.with_system_codec(codec).decode(encoded)
+        return (codec or _BUILTINS).including(self.system.codec).decode(encoded)
 
     # ------------------------------------------------------------ subscribing
 
@@ -309,8 +329,8 @@ def _publish(operation: Publish, fiber: Fiber) -> Any:
     """Publish a message; if the broker needs time, its end resumes the fiber."""
     system = fiber.owner.system
     sender = fiber.owner.front if isinstance(fiber.owner, Cell) else None
-    broker = system.topics.broker
-    waits = broker.publish(operation.topic, operation.message, operation.key, sender)
+    topic = system.topics.with_system_codec(operation.topic)
+    waits = system.topics.broker.publish(topic, operation.message, operation.key, sender)
     return None if waits is None else await_in_task(fiber, waits, operation)
 
 

@@ -1,0 +1,191 @@
+"""The shapes of lists, sets, tuples and dicts, and of constraints."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Annotated, Any
+
+import msgspec
+from typing_extensions import override
+
+from effactor.topics._json.scalars import Undeclared
+from effactor.topics._json.shape import Data, Shape, check_kind, kind_of, parse, serialize, within
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+
+class Items(Shape):
+    """A list, a set or a tuple of any length: an array."""
+
+    def __init__(self, cls: type[Any], item: Shape) -> None:
+        self.cls = cls
+        self._item = item
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        return [within(index, self._item.write, item) for index, item in enumerate(value)]
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, list)
+        return self.cls([within(index, self._item.read, item) for index, item in enumerate(data)])
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (list,)
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return (self._item,)
+
+
+class Deque(Items):
+    """An array, or with a limit `{"maxlen": 3, "items": [...]}`."""
+
+    @override
+    def write(self, value: Any) -> Data:
+        items = super().write(value)
+        return items if value.maxlen is None else {"maxlen": value.maxlen, "items": items}
+
+    @override
+    def read(self, data: Data) -> Any:
+        if kind_of(data) is dict:
+            return deque(super().read(data["items"]), data["maxlen"])
+        return super().read(data)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (list, dict)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+
+class FixedTuple(Shape):
+    """`tuple[int, str]`: an array."""
+
+    cls = tuple
+
+    def __init__(self, items: Sequence[Shape]) -> None:
+        self._items = items
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        self._check_length(value)
+        return [within(index, self._items[index].write, item) for index, item in enumerate(value)]
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, list)
+        self._check_length(data)
+        return tuple(within(index, self._items[index].read, it) for index, it in enumerate(data))
+
+    def _check_length(self, items: Sequence[object]) -> None:
+        if len(items) != len(self._items):
+            raise ValueError(f"expected {len(self._items)} items, got {len(items)}")
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (list,)
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return self._items
+
+
+class Entries(Shape):
+    """A dict: an object if its keys are text or numbers, and else an array of pairs."""
+
+    def __init__(self, cls: type[Any], key: Shape, value: Shape) -> None:
+        self.cls = cls
+        self._key = key
+        self._value = value
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        pairs = [
+            [within("...", self._key.write, key), within("...", self._value.write, item)]
+            for key, item in value.items()
+        ]
+        if self._has_text_keys():
+            return {_key_text(key): item for key, item in pairs}
+        if self._has_number_keys():
+            return {serialize(key).decode(): item for key, item in pairs}
+        return pairs
+
+    @override
+    def read(self, data: Data) -> Any:
+        pairs = data
+        if self._has_text_keys():
+            check_kind(data, dict)
+            pairs = data.items()
+        elif self._has_number_keys():
+            check_kind(data, dict)
+            pairs = [(parse(key.encode()), item) for key, item in data.items()]
+        elif kind_of(data) is dict:  # as msgspec or another program writes it
+            pairs = data.items()
+        else:
+            check_kind(data, list)
+            for pair in data:
+                check_kind(pair, list)
+        entries = {
+            within("...", self._key.read, key): within("...", self._value.read, item)
+            for key, item in pairs
+        }
+        return self.cls(entries)
+
+    def _has_text_keys(self) -> bool:
+        return isinstance(self._key, Undeclared) or set(self._key.kinds()) == {str}
+
+    def _has_number_keys(self) -> bool:
+        return set(self._key.kinds()) <= {int, float}
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (dict,) if self._has_text_keys() or self._has_number_keys() else (list,)
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return (self._key, self._value)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return self.cls is dict and dict in self.kinds()
+
+
+def _key_text(key: Data) -> str:
+    """Write a key as text. If it was none, it arrives changed, and the codec refuses it."""
+    return key if isinstance(key, str) else serialize(key).decode()
+
+
+class Constrained(Shape):
+    """`Annotated[int, msgspec.Meta(gt=0)]`."""
+
+    def __init__(self, inner: Shape, constraints: Sequence[msgspec.Meta]) -> None:
+        self.cls = inner.cls
+        self._inner = inner
+        annotated: Any = Annotated
+        self._annotation = annotated[(inner.cls, *constraints)]
+
+    @override
+    def write(self, value: Any) -> Data:
+        return self._inner.write(value)
+
+    @override
+    def read(self, data: Data) -> Any:
+        value = self._inner.read(data)
+        msgspec.convert(value, self._annotation)
+        return value
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return self._inner.kinds()
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return (self._inner,)

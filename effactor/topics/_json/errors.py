@@ -1,0 +1,16 @@
+"""Creates a received exception. This module does not need msgspec."""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+def new_error(cls: type[Exception], args: list[Any], attributes: dict[str, Any]) -> Exception:
+    """Make an error without a constructor of the user's, whose parameters may be others."""
+    error = cls.__new__(cls, *args)
+    built_in = next(base for base in cls.__mro__ if base.__module__ == "builtins")
+    built_in.__init__(error, *args)  # type: ignore[misc] # of a class, not an instance
+    if cls is not built_in:
+        object.__setattr__(error, "args", tuple(args))  # all, whatever the base has made of them
+    vars(error).update(attributes)
+    return error

@@ -1,0 +1,295 @@
+"""`Formats`: finds the shape of an annotation, and the fastest way to write and read its JSON."""
+
+from __future__ import annotations
+
+import sys
+import typing
+from collections import Counter, OrderedDict, abc, deque
+from enum import Enum
+from functools import cached_property
+from types import NoneType, UnionType
+from typing import (
+    TYPE_CHECKING,
+    Annotated,
+    Any,
+    Final,
+    Literal,
+    NamedTuple,
+    NotRequired,
+    Required,
+    get_args,
+    get_origin,
+)
+
+import msgspec
+from typing_extensions import ReadOnly, is_typeddict, override
+
+from effactor._declared import declared_fields
+from effactor._type_hints import arguments_of, module_of, unaliased
+from effactor.topics._json import containers, pydantic_types, records, scalars
+from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize
+from effactor.topics._json.unions import Union
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Mapping
+
+    from effactor.topics._codecs import Conversion
+
+_QUALIFIERS: Final = (Final, Required, NotRequired, ReadOnly)
+# For each declared class, the class that arrives.
+_ITEMS: Final[dict[Any, type[Any]]] = {
+    **dict.fromkeys((list, abc.Sequence, abc.MutableSequence, abc.Collection), list),
+    **dict.fromkeys((set, abc.Set, abc.MutableSet), set),
+    frozenset: frozenset,
+}
+_ENTRIES: Final[dict[Any, type[Any]]] = {
+    **dict.fromkeys((dict, abc.Mapping, abc.MutableMapping), dict),
+    OrderedDict: OrderedDict,
+}
+_write_with_msgspec: Final = msgspec.json.Encoder().encode
+
+
+class JsonFormat(NamedTuple):
+    """The JSON of one type.
+
+    Attributes:
+        writers: The ways to write it, the fastest first. One may fail for a value, or change it.
+        read: Reads what any of them has written.
+    """
+
+    writers: tuple[Callable[[Any], bytes], ...]
+    read: Callable[[bytes], Any]
+
+
+class Formats:
+    """The formats of the types of one codec."""
+
+    def __init__(
+        self, conversions: Mapping[type[Any], Conversion], renames: Mapping[str, type[Any]]
+    ) -> None:
+        self._conversions = conversions
+        self._renames = renames
+        self._known: dict[Any, Shape] = {}  # of classes and aliases, which may contain themselves
+
+    def converted(self, cls: type[Any], conversion: Conversion) -> JsonFormat:
+        """Return the format of a message that has functions."""
+        return _format_of(_converted(cls, conversion))
+
+    def declared(self, annotation: Any) -> JsonFormat:
+        """Return the format of a message without functions; its parts may have some.
+
+        Raises:
+            TypeError: If an annotation in it cannot be evaluated.
+        """
+        try:
+            shape = self._unregistered_shape(annotation)
+            is_known = all([part.is_known_to_msgspec() for part in all_shapes(shape)])  # noqa: C419 - evaluates all annotations
+        except Exception as error:
+            raise TypeError(f"{scalars.needs_functions(annotation)}; {error}") from error
+        general = _format_of(shape)
+        if isinstance(shape, pydantic_types.Model) and not shape.own_fields:
+            return JsonFormat(general.writers, shape.cls.model_validate_json)
+        if not is_known:
+            return general
+        try:
+            decoder = msgspec.json.Decoder(annotation)
+        except TypeError:  # such as for a union of two dataclasses
+            return general
+
+        def read(text: bytes) -> Any:
+            try:
+                return decoder.decode(text)
+            except msgspec.DecodeError as error:
+                try:
+                    return general.read(text)
+                except MemoryError:
+                    raise
+                except Exception:
+                    raise error from None
+
+        return JsonFormat((_write_with_msgspec, *general.writers), read)
+
+    def shape_of(self, annotation: Any) -> Shape:
+        """Return the shape of a part of a message."""
+        cls = get_origin(annotation) or annotation
+        if isinstance(cls, type) and cls in self._conversions:
+            return _converted(cls, self._conversions[cls])
+        return self._unregistered_shape(annotation)
+
+    def _unregistered_shape(self, annotation: Any) -> Shape:
+        annotation = NoneType if annotation is None else annotation
+        cls = get_origin(annotation) or annotation
+        if annotation is Any or annotation is object:
+            return scalars.Undeclared()
+        if cls is Annotated:
+            return self._annotated(annotation)
+        if cls in (typing.Union, UnionType):
+            return self._union(annotation)
+        if isinstance(cls, type):
+            return self._container(cls, annotation) or self._instance(cls, annotation)
+        return self._special_form(annotation)
+
+    def _special_form(self, annotation: Any) -> Shape:
+        origin = get_origin(annotation) or annotation
+        if origin is Literal:
+            return scalars.Literals(annotation)
+        if origin in _QUALIFIERS:
+            return self.shape_of(next(iter(get_args(annotation)), Any))
+        if isinstance(annotation, typing.TypeVar):
+            return self.shape_of(annotation.__bound__ or Any)
+        if isinstance(annotation, typing.NewType):
+            return self.shape_of(annotation.__supertype__)
+        if hasattr(origin, "__value__"):
+            return self._known.setdefault(annotation, _Alias(annotation, self.shape_of))
+        return scalars.Unsupported(annotation, object)
+
+    def _annotated(self, annotation: Any) -> Shape:
+        inner, *metadata = get_args(annotation)
+        constraints = [each for each in metadata if isinstance(each, msgspec.Meta)]
+        shape = self.shape_of(inner)
+        if constraints and shape.cls is not object:
+            return containers.Constrained(shape, constraints)
+        return shape
+
+    def _union(self, annotation: Any) -> Shape:
+        members = _members(annotation)
+        if Any in members or object in members:
+            return scalars.Undeclared()
+        names = Counter(_name(member, with_module=False) for member in members)
+        shapes: dict[str, Shape] = {}
+        for member in members:
+            # Without its module, a class can be moved.
+            is_taken = names[_name(member, with_module=False)] > 1
+            shapes[_name(member, with_module=is_taken)] = self.shape_of(member)
+        present_names = {
+            former.rpartition(".")[2]: name
+            for former, cls in self._renames.items()
+            for name, shape in shapes.items()
+            if shape.cls is cls
+        }
+        return Union(shapes, present_names)
+
+    def _container(self, cls: type[Any], annotation: Any) -> Shape | None:
+        arguments = get_args(annotation)
+        if cls is tuple and arguments and arguments[-1] is not Ellipsis:
+            return containers.FixedTuple([self.shape_of(each) for each in arguments])
+        first, second, *_ = (*arguments, Any, Any)
+        if cls is tuple or cls in _ITEMS:
+            return containers.Items(_ITEMS.get(cls, tuple), self.shape_of(first))
+        if cls is deque:
+            return containers.Deque(deque, self.shape_of(first))
+        if cls is Counter:
+            return containers.Entries(Counter, self.shape_of(first), self.shape_of(int))
+        if cls in _ENTRIES:
+            return containers.Entries(_ENTRIES[cls], self.shape_of(first), self.shape_of(second))
+        return None
+
+    def _instance(self, cls: type[Any], annotation: Any) -> Shape:
+        with_fields = _class_with_fields(cls)
+        if with_fields is not None:
+            return self._known.setdefault(annotation, with_fields(annotation, self.shape_of))
+        if issubclass(cls, Enum):
+            return scalars.Members(cls)
+        if cls in scalars.STANDARD:
+            return scalars.Converted(cls, scalars.STANDARD[cls])
+        if hasattr(cls, "__get_pydantic_core_schema__") and "pydantic" in sys.modules:
+            return self._of_pydantic(cls, annotation)
+        for base in scalars.SCALARS:
+            if issubclass(cls, base):
+                return scalars.Scalar(base, cls)
+        if issubclass(cls, Exception):
+            return records.Error(cls)
+        return scalars.Unsupported(annotation, cls)
+
+    def _of_pydantic(self, cls: type[Any], annotation: Any) -> Shape:
+        pydantic = sys.modules["pydantic"]
+        if issubclass(cls, pydantic.SecretStr):
+            return pydantic_types.Secret(cls, self.shape_of(str))
+        if issubclass(cls, pydantic.SecretBytes):
+            return pydantic_types.Secret(cls, self.shape_of(bytes))
+        if issubclass(cls, pydantic.Secret):
+            [content] = get_args(annotation) or arguments_of(cls, pydantic.Secret) or [Any]
+            return pydantic_types.Secret(cls, self.shape_of(content))
+        return pydantic_types.Adapted(annotation)
+
+
+class _Alias(Shape):
+    """`type Tree = int | list[Tree]`. Its shape is found at the first use."""
+
+    def __init__(self, alias: Any, shape_of: Callable[[Any], Shape]) -> None:
+        self._alias = alias
+        self._shape_of = shape_of
+
+    @cached_property
+    def _shape(self) -> Shape:
+        return self._shape_of(unaliased(self._alias))
+
+    @override
+    def write(self, value: Any) -> Data:
+        return self._shape.write(value)
+
+    @override
+    def read(self, data: Data) -> Any:
+        return self._shape.read(data)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return self._shape.kinds()
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return (self._shape,)
+
+
+def _format_of(shape: Shape) -> JsonFormat:
+    def write(value: Any) -> bytes:
+        return serialize(shape.write(value))
+
+    def read(text: bytes) -> Any:
+        return shape.read(parse(text))
+
+    return JsonFormat((write,), read)
+
+
+def _converted(cls: type[Any], conversion: Conversion) -> Shape:
+    return scalars.Converted(cls, scalars.Functions(conversion.encode, conversion.decode))
+
+
+def _class_with_fields(cls: Any) -> type[records.WithFields] | None:
+    """Return the class of the shape for a class that declares fields; None for any other."""
+    if is_typeddict(cls):
+        return records.DictWithTypes
+    if declared_fields(cls) is None:
+        return None
+    if hasattr(cls, "model_validate_json"):
+        return pydantic_types.Model
+    if issubclass(cls, msgspec.Struct):
+        return records.Struct
+    return records.TupleWithNames if issubclass(cls, tuple) else records.Dataclass
+
+
+def _members(annotation: Any) -> list[Any]:
+    """List the members of a union, also those of the unions and aliases in it."""
+    annotation = unaliased(annotation)
+    origin = get_origin(annotation)
+    if origin is Annotated and len(_members(annotation.__origin__)) > 1:
+        return _members(annotation.__origin__)
+    if origin in (typing.Union, UnionType):
+        return [member for each in get_args(annotation) for member in _members(each)]
+    return [annotation]
+
+
+def _name(annotation: Any, *, with_module: bool) -> str:
+    """Name a member of a union, in the same way in each version of Python: `list[Card]`."""
+    origin = get_origin(annotation) or annotation
+    arguments = get_args(annotation)
+    if origin is Annotated:
+        return _name(arguments[0], with_module=with_module)
+    if origin in (typing.Union, UnionType):
+        return "|".join(sorted(_name(each, with_module=with_module) for each in arguments))
+    name: str = getattr(origin, "__name__", None) or repr(origin)
+    if with_module and isinstance(origin, type):
+        name = f"{module_of(origin)}:{origin.__qualname__}"
+    if not arguments:
+        return name
+    return f"{name}[{','.join(_name(each, with_module=with_module) for each in arguments)}]"

@@ -1,0 +1,161 @@
+"""The shapes of pydantic's models, secrets and other types. pydantic is loaded if they occur."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import override
+
+from effactor.topics._json.records import JsonField, WithFields
+from effactor.topics._json.shape import (
+    Data,
+    Mismatch,
+    Shape,
+    all_shapes,
+    kind_of,
+    serialize,
+    with_floats,
+    within,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+
+class Model(WithFields):
+    """A model, in pydantic's own JSON.
+
+    pydantic would mask a secret, confuse the members of a union, and refuse a registered type. So
+    shapes convert the fields with such types, and pydantic validates their values.
+    """
+
+    @override
+    def _find_fields(self) -> list[JsonField]:
+        if not self.cls.__pydantic_complete__:  # it names a class that was defined after it
+            self.cls.model_rebuild(raise_errors=False)
+        return [
+            JsonField(name, info.serialization_alias or name, self._shape_of(info.annotation))
+            for name, info in self.cls.__pydantic_fields__.items()
+            if not info.exclude
+        ]
+
+    @cached_property
+    def own_fields(self) -> list[JsonField]:
+        """The fields that pydantic cannot convert without loss."""
+        return [
+            field
+            for field in self.fields
+            if not all(shape.is_known_to_pydantic() for shape in all_shapes(field.shape))
+        ]
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        own: dict[str, Data] = {}
+        for field in self.own_fields:
+            # A validator may have made another type of it. Then pydantic may still know the way.
+            with suppress(ValueError, TypeError, Mismatch):
+                own[field.key] = field.shape.write(getattr(value, field.name))
+        if own and self.cls.__pydantic_root_model__:
+            return own["root"]
+        left_out = {field.name for field in self.own_fields if field.key in own}
+        data = value.model_dump(mode="json", by_alias=True, round_trip=True, exclude=left_out)
+        return data | own if own else data
+
+    @override
+    def read(self, data: Data) -> Any:
+        is_root = self.cls.__pydantic_root_model__
+        by_key = {"root": data} if is_root else data
+        own: dict[JsonField, Any] = {}
+        for field in self.own_fields:
+            if kind_of(by_key) is dict and field.key in by_key:
+                own |= _read_field(field, by_key[field.key])
+        if not own:
+            return self.cls.model_validate_json(serialize(data))
+        given = with_floats(by_key) | {field.key: value for field, value in own.items()}
+        # Not strict, because the other fields are still JSON data: a date is text.
+        model = self.cls.model_validate(given["root"] if is_root else given, strict=False)
+        for field, value in own.items():
+            # Of two named tuples with equal fields, pydantic takes the first.
+            if getattr(model, field.name) == value:
+                vars(model)[field.name] = value
+        return model
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return self.fields[0].shape.kinds() if self.cls.__pydantic_root_model__ else (dict,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+
+def _read_field(field: JsonField, data: Data) -> dict[JsonField, Any]:
+    """Return a field with its value; nothing if the model's own rules must read the data."""
+    if b'"$type"' in serialize(data):  # pydantic would ignore it, and take another class
+        return {field: within(field.name, field.shape.read, data)}
+    with suppress(ValueError, TypeError, Mismatch):
+        return {field: field.shape.read(data)}
+    return {}
+
+
+class Secret(Shape):
+    """`SecretStr`, `SecretBytes` or `Secret[T]`: its value, in plain text."""
+
+    def __init__(self, cls: type[Any], content: Shape) -> None:
+        self.cls = cls
+        self._content = content
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        return self._content.write(value.get_secret_value())
+
+    @override
+    def read(self, data: Data) -> Any:
+        return self.cls(self._content.read(data))
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return self._content.kinds()
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return False
+
+
+class Adapted(Shape):
+    """Another type that describes itself to pydantic, such as `HttpUrl`.
+
+    Its values may have another class: those of `AwareDatetime` are datetimes.
+    """
+
+    def __init__(self, annotation: Any) -> None:
+        self._annotation = annotation
+
+    @cached_property
+    def _adapter(self) -> Any:
+        return sys.modules["pydantic"].TypeAdapter(self._annotation)
+
+    @override
+    def write(self, value: Any) -> Data:
+        return self._adapter.dump_python(value, mode="json", round_trip=True, warnings="error")
+
+    @override
+    def read(self, data: Data) -> Any:
+        return self._adapter.validate_json(serialize(data))
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (str,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False

@@ -1,0 +1,283 @@
+"""The shapes of classes with fields: dataclasses, attrs, structs, named tuples and typed dicts."""
+
+from __future__ import annotations
+
+import sys
+from abc import abstractmethod
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, NamedTuple, get_args, get_origin, get_type_hints
+
+import msgspec
+from typing_extensions import override
+
+from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._type_hints import arguments_of, substitute
+from effactor.topics._json.errors import new_error
+from effactor.topics._json.scalars import Undeclared
+from effactor.topics._json.shape import Data, Shape, check_kind, within
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+
+class JsonField(NamedTuple):
+    """A field of a class, with its key in a JSON object."""
+
+    name: str
+    key: str
+    shape: Shape
+
+
+class WithFields(Shape):
+    """A class with fields. They are found at the first use, because a class may contain itself."""
+
+    def __init__(self, annotation: Any, shape_of: Callable[[Any], Shape]) -> None:
+        self.cls = get_origin(annotation) or annotation
+        self._arguments = get_args(annotation)
+        self._shape_of = shape_of
+
+    @cached_property
+    def fields(self) -> list[JsonField]:
+        """The fields, in their order."""
+        return self._find_fields()
+
+    def _find_fields(self) -> list[JsonField]:
+        hints = get_type_hints(self.cls, include_extras=True)
+        found: list[JsonField] = []
+        for field in self._declared():
+            # Without annotations, attrs may still have a type.
+            annotation = hints.get(field.name, field.annotation or Any)
+            annotation = substitute(annotation, self._type_variables(field.name))
+            found.append(JsonField(field.name, field.name, self._shape_of(annotation)))
+        return found
+
+    def _declared(self) -> Collection[DeclaredField]:
+        return declared_fields(self.cls) or ()
+
+    def _type_variables(self, name: str) -> dict[Any, Any]:
+        """Return what the type variables stand for, in the class that has declared a field."""
+        own = dict(zip(getattr(self.cls, "__parameters__", ()), self._arguments, strict=False))
+        for base in self.cls.__mro__:
+            if name not in getattr(base, "__annotations__", ()):
+                continue
+            if base is self.cls:
+                return own
+            arguments = [substitute(each, own) for each in arguments_of(self.cls, base) or ()]
+            return dict(zip(getattr(base, "__parameters__", ()), arguments, strict=False))
+        return own
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (dict,)
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return [field.shape for field in self.fields]
+
+
+class Record(WithFields):
+    """A class whose fields are the keys of a JSON object. Unknown keys are ignored."""
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        present = self._values_of(value)
+        return {
+            field.key: within(field.name, field.shape.write, present[field.name])
+            for field in self.fields
+            if field.name in present
+        }
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, dict)
+        values = {
+            field.name: within(field.name, field.shape.read, data[field.key])
+            for field in self.fields
+            if field.key in data
+        }
+        return self._create(values)
+
+    def _values_of(self, value: Any) -> dict[str, Any]:
+        """Return the fields that are set, by their names."""
+        found = {field.name: getattr(value, field.name, msgspec.UNSET) for field in self.fields}
+        return {name: each for name, each in found.items() if each is not msgspec.UNSET}
+
+    def _as_array(self, data: dict[str, Data]) -> list[Data]:
+        return list(data.values())
+
+    def _as_object(self, data: list[Data]) -> dict[str, Data]:
+        return {field.key: item for field, item in zip(self.fields, data, strict=False)}
+
+    @abstractmethod
+    def _create(self, values: dict[str, Any]) -> Any:
+        """Make an instance from those of its fields that the data has."""
+
+
+class Dataclass(Record):
+    """A dataclass or a class of attrs.
+
+    As in msgspec, `__init__` is not called, because its parameters may be others than the fields.
+    The hooks around it and the validators are.
+    """
+
+    @override
+    def _create(self, values: dict[str, Any]) -> Any:
+        instance = self.cls.__new__(self.cls)
+        _call_hook(instance, "__attrs_pre_init__")
+        for field in self._declared():
+            value = values[field.name] if field.name in values else _default(field, instance)
+            object.__setattr__(instance, field.name, value)
+        if hasattr(self.cls, "__attrs_attrs__"):
+            sys.modules["attr"].validate(instance)
+        _call_hook(instance, "__attrs_post_init__")
+        _call_hook(instance, "__post_init__")
+        return instance
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return not hasattr(self.cls, "__attrs_attrs__")
+
+
+def _call_hook(instance: object, name: str) -> None:
+    if hasattr(type(instance), name):
+        getattr(instance, name)()
+
+
+def _default(field: DeclaredField, instance: object) -> object:
+    if field.factory is not None:
+        return field.factory(instance) if field.factory_takes_argument else field.factory()
+    if field.default is NO_DEFAULT:
+        raise ValueError(f"the field `{field.name}` is missing")
+    return field.default
+
+
+class Struct(Record):
+    """A struct of msgspec, with its options `rename`, `tag`, `array_like` and the like."""
+
+    @override
+    def _find_fields(self) -> list[JsonField]:
+        pairs = zip(super()._find_fields(), self.cls.__struct_encode_fields__, strict=True)
+        return [field._replace(key=key) for field, key in pairs]
+
+    @override
+    def write(self, value: Any) -> Data:
+        config = self.cls.__struct_config__
+        data = super().write(value)
+        if config.tag is not None:
+            data = {config.tag_field: config.tag, **data}
+        return self._as_array(data) if config.array_like else data
+
+    @override
+    def read(self, data: Data) -> Any:
+        config = self.cls.__struct_config__
+        check_kind(data, *self.kinds())
+        data = data.copy()
+        if config.tag is not None:
+            tag = data.pop(0) if config.array_like else data.pop(config.tag_field, config.tag)
+            if tag != config.tag:
+                raise ValueError(f"expected the tag {config.tag!r}")
+        given = len(data)
+        if config.array_like:
+            data = self._as_object(data)
+        if config.forbid_unknown_fields and given > sum(it.key in data for it in self.fields):
+            raise ValueError(f"{self.cls.__name__} forbids unknown fields")
+        return super().read(data)
+
+    @override
+    def _create(self, values: dict[str, Any]) -> Any:
+        return self.cls(**values)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (list,) if self.cls.__struct_config__.array_like else (dict,)
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return False
+
+
+class TupleWithNames(Record):
+    """A named tuple: an array."""
+
+    @override
+    def write(self, value: Any) -> Data:
+        return self._as_array(super().write(value))
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, list)
+        if len(data) > len(self.fields):
+            raise ValueError(f"expected at most {len(self.fields)} items, got {len(data)}")
+        return super().read(self._as_object(data))
+
+    @override
+    def _create(self, values: dict[str, Any]) -> Any:
+        return self.cls(**values)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (list,)
+
+
+class DictWithTypes(Record):
+    """A `TypedDict`."""
+
+    @override
+    def check_class(self, value: object) -> None:
+        check_kind(value, dict)
+
+    @override
+    def _declared(self) -> Collection[DeclaredField]:
+        return [DeclaredField(name) for name in self.cls.__annotations__]
+
+    @override
+    def _values_of(self, value: Any) -> dict[str, Any]:
+        return dict(value)
+
+    @override
+    def _create(self, values: dict[str, Any]) -> Any:
+        missing = sorted(self.cls.__required_keys__ - values.keys())
+        # With postponed annotations, `__required_keys__` has the keys with `NotRequired`, too.
+        for name in missing:
+            if "NotRequired[" not in str(self.cls.__annotations__[name]):
+                raise ValueError(f"the field `{name}` is missing")
+        return values
+
+
+class Error(Shape):
+    """An exception of exactly the declared class: its arguments, and its attributes."""
+
+    def __init__(self, cls: type[Exception]) -> None:
+        self.cls = cls
+        self._plain = Undeclared()
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        data: dict[str, Any] = {"args": list(value.args), "attributes": vars(value)}
+        written = self._plain.write(data)
+        # The codec compares only the arguments of exceptions.
+        if written["attributes"] != vars(value):
+            raise TypeError("its attributes are not all of JSON's types; make it a dataclass")
+        return written
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, dict)
+        check_kind(data["args"], list)
+        check_kind(data["attributes"], dict)
+        plain = self._plain.read(data)
+        return new_error(self.cls, plain["args"], plain["attributes"])
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (dict,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return False

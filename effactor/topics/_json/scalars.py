@@ -1,0 +1,292 @@
+"""The shapes without parts: numbers, text, dates, enums, and types that have two functions."""
+
+from __future__ import annotations
+
+import ipaddress
+import math
+import re
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from fractions import Fraction
+from operator import attrgetter, methodcaller
+from pathlib import Path, PurePath, PurePosixPath, PureWindowsPath
+from types import NoneType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+import msgspec
+from typing_extensions import override
+
+from effactor._quoting import class_of, quoted
+from effactor._type_hints import named
+from effactor.actors._ref import ActorRef
+from effactor.actors._virtual import ROOT
+from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+    from enum import Enum
+
+# A subclass comes before its base class.
+SCALARS: Final = (
+    *(NoneType, bool, int, float, str, bytes, bytearray),
+    *(datetime, date, time, timedelta, UUID, Decimal),
+)
+# msgspec refuses most subclasses. These functions return an equal instance of the class itself.
+_EXACT: Final[dict[type, Callable[[Any], object]]] = {
+    int: int.__int__,
+    str: str.__str__,
+    bytes: bytes,
+    Decimal: Decimal,
+    UUID: lambda value: UUID(int=value.int),
+    datetime: lambda value: datetime.combine(value.date(), value.timetz()),
+}
+_NOT_FINITE: Final = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
+
+
+class Scalar(Shape):
+    """One of `SCALARS`, or a subclass of one."""
+
+    def __init__(self, base: type[Any], declared: type[Any]) -> None:
+        self.cls = base
+        self._declared = declared
+
+    @override
+    def write(self, value: Any) -> Data:
+        if self.cls is float and isinstance(value, int | float):
+            return _float_data(value)
+        self.check_class(value)
+        if type(value) is not self.cls and self.cls in _EXACT:
+            value = _EXACT[self.cls](value)
+        return msgspec.to_builtins(value)
+
+    @override
+    def read(self, data: Data) -> Any:
+        value: Any
+        if self.cls is float and isinstance(data, str) and data in _NOT_FINITE:
+            value = _NOT_FINITE[data]
+        elif self.cls is Decimal:
+            value = msgspec.convert(data, Decimal)
+        else:
+            value = msgspec.convert(with_floats(data), self.cls)
+        # The subclasses of other types have constructors with other parameters.
+        if self.cls in (int, float, str, bytes, Decimal):
+            return self._declared(value)
+        return value
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (self.cls if self.cls in ALL_KINDS else str,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return self._declared is self.cls
+
+
+def _float_data(value: float) -> Data:
+    """Write a float. JSON has only finite numbers, so the others are text, as in Protobuf."""
+    if math.isnan(value):
+        return "NaN"
+    if math.isinf(value):
+        return "Infinity" if value > 0 else "-Infinity"
+    return float(value)
+
+
+class Undeclared(Shape):
+    """`Any`. Only JSON's own types arrive as they were; the codec refuses the others."""
+
+    @override
+    def write(self, value: Any) -> Data:
+        return msgspec.to_builtins(value, str_keys=True, enc_hook=_refuse_undeclared)
+
+    @override
+    def read(self, data: Data) -> Any:
+        return with_floats(data)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return ALL_KINDS
+
+
+def _refuse_undeclared(value: object) -> None:
+    raise TypeError(f"its type is not declared; annotate it as {type(value).__name__}")
+
+
+class Literals(Shape):
+    """`Literal["a", "b"]`.
+
+    Attributes:
+        values: The allowed values.
+    """
+
+    def __init__(self, annotation: Any) -> None:
+        self.values = get_args(annotation)
+
+    @override
+    def write(self, value: Any) -> Data:
+        if not any(value == each and type(value) is type(each) for each in self.values):
+            raise ValueError(f"expected one of {quoted(self.values)}")
+        return msgspec.to_builtins(value)
+
+    @override
+    def read(self, data: Data) -> Any:
+        for value in self.values:
+            written = msgspec.to_builtins(value)
+            if written == data and kind_of(written) is kind_of(data):
+                return value
+        raise ValueError(f"expected one of {quoted(self.values)}")
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return {kind_of(msgspec.to_builtins(value)) for value in self.values}
+
+
+class Members(Shape):
+    """An enum: by its values if all are text or all are integers, and else by its names."""
+
+    def __init__(self, cls: type[Enum]) -> None:
+        self.cls = cls
+        self._members = cls.__members__
+        value_types = {class_of(member.value) for member in self._members.values()}
+        self._is_by_value = value_types in ({str}, {int})
+        self._kind = int if value_types == {int} else str
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        return value.value if self._is_by_value else value.name
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, self._kind)
+        return self.cls(data) if self._is_by_value else self._members[data]
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (self._kind,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return self._is_by_value
+
+
+class Functions(NamedTuple):
+    """How a type becomes JSON data and back; `kinds` is as in `Shape.kinds`."""
+
+    encode: Callable[[Any], Any]
+    decode: Callable[[Any], Any]
+    kinds: Collection[type] = ALL_KINDS
+    is_known_to_pydantic: bool = False
+
+
+class Converted(Shape):
+    """A type that has two functions: those of `Codec.with_`, or of `STANDARD`."""
+
+    def __init__(self, cls: type[Any], functions: Functions) -> None:
+        self.cls = cls
+        self._functions = functions
+
+    @override
+    def write(self, value: Any) -> Data:
+        self.check_class(value)
+        data = msgspec.to_builtins(self._functions.encode(value), str_keys=True)
+        return list(data) if kind_of(data) is tuple else data
+
+    @override
+    def read(self, data: Data) -> Any:
+        if len(self._functions.kinds) == 1:
+            check_kind(data, *self._functions.kinds)
+        return self._functions.decode(with_floats(data))
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return self._functions.kinds
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return self._functions.is_known_to_pydantic
+
+
+class Unsupported(Shape):
+    """Any other type. It may be declared, as in `Socket | None`, but none of its values fits."""
+
+    def __init__(self, annotation: Any, cls: type[Any]) -> None:
+        self.cls = cls
+        self._reason = needs_functions(annotation)
+
+    @override
+    def write(self, value: Any) -> Data:
+        raise TypeError(self._reason)
+
+    @override
+    def read(self, data: Data) -> Any:
+        raise TypeError(self._reason)
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return ()
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return self.cls is msgspec.Raw or self.cls is msgspec.UnsetType
+
+
+def needs_functions(annotation: Any) -> str:
+    """Return the text that says how to register a type."""
+    name = named(annotation)
+    return (
+        f"{name} needs functions; write "
+        f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
+    )
+
+
+def _fraction(text: str) -> Fraction:
+    # `Fraction("1e999999999")` would compute for hours.
+    numerator, _, denominator = text.partition("/")
+    return Fraction(int(numerator), int(denominator or 1))
+
+
+def _range(numbers: list[int]) -> range:
+    return range(*numbers)
+
+
+def _fixed_zone(offset: str) -> timezone:
+    return timezone(msgspec.convert(offset, timedelta))
+
+
+def _zone(key: str) -> ZoneInfo:
+    # With a dot in the key, `ZoneInfo` would import another module than its data.
+    if not re.fullmatch(r"[A-Za-z][\w+/-]*", key):
+        raise ValueError(f"{quoted(key)} is not the name of a time zone")
+    return ZoneInfo(key)
+
+
+def _address(ref: ActorRef[Any]) -> str:
+    """Return the path of a ref, if it names the same actor in every process."""
+    if not ref.path.startswith(ROOT) and "://" not in ref.path:
+        raise ValueError(
+            f"{ref.path} would name another actor in another process; send the ref of a virtual "
+            'actor, or one with an address such as ActorRef.at("redis://host/shop/cart")'
+        )
+    return ref.path
+
+
+_WRITTEN_AS_TEXT: Final = (
+    *(complex, Path, type(Path()), PurePath, PurePosixPath, PureWindowsPath),
+    *(ipaddress.IPv4Address, ipaddress.IPv4Network, ipaddress.IPv4Interface),
+    *(ipaddress.IPv6Address, ipaddress.IPv6Network, ipaddress.IPv6Interface),
+)
+STANDARD: Final[dict[type[Any], Functions]] = {
+    **{cls: Functions(str, cls, (str,), is_known_to_pydantic=True) for cls in _WRITTEN_AS_TEXT},
+    Fraction: Functions(str, _fraction, (str,), is_known_to_pydantic=True),
+    ZoneInfo: Functions(str, _zone, (str,), is_known_to_pydantic=True),
+    timezone: Functions(methodcaller("utcoffset", None), _fixed_zone, (str,)),
+    range: Functions(attrgetter("start", "stop", "step"), _range, (list,)),
+    ActorRef: Functions(_address, ActorRef[Any].at, (str,)),
+}
+"""The types that stores hold, and that msgspec does not know."""

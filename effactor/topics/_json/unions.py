@@ -1,0 +1,191 @@
+"""The shape of a union.
+
+If JSON does not show which member a value has, the data names it. An object with fields gets one
+more key, `{"$type": "Card", "number": "4242"}`. Other data is wrapped:
+`{"$type": "UUID", "$value": "..."}`. None, booleans, numbers and strings are always themselves.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from contextvars import ContextVar
+from types import NoneType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.topics._json.records import DictWithTypes, WithFields
+from effactor.topics._json.scalars import Literals
+from effactor.topics._json.shape import Data, Shape, kind_of
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+TYPE: Final = "$type"
+VALUE: Final = "$value"
+_OWN_TYPES_OF_JSON: Final = (NoneType, bool, int, float, str)
+
+
+class _Trial(NamedTuple):
+    """The members that some data fits. It keeps the data, so that no other object gets its id."""
+
+    data: Data
+    values: dict[str, Any]
+
+
+# While members are tried, the trials of the unions inside them. Without these, a recursive union
+# such as `Sum | Product` would take twice the time for each level of a forged message.
+_trials: ContextVar[dict[tuple[Union, int], _Trial] | None] = ContextVar("trials", default=None)
+
+
+class Union(Shape):
+    """`Card | Cash`."""
+
+    def __init__(self, members: Mapping[str, Shape], present_names: Mapping[str, str]) -> None:
+        """Take the members by their names, and the present name for each former name."""
+        self._members = members
+        self._present_names = present_names
+
+    @override
+    def write(self, value: Any) -> Data:
+        name, data = self._write_as_member(value)
+        if kind_of(data) is dict and (TYPE in data or VALUE in data):
+            return {TYPE: name, VALUE: data}
+        if not self._needs_name(name, value, data):
+            return data
+        if kind_of(data) is dict and isinstance(self._members[name], WithFields):
+            return {TYPE: name, **data}
+        return {TYPE: name, VALUE: data}
+
+    def _write_as_member(self, value: Any) -> tuple[str, Data]:
+        """Return the name of the member that fits a value best, and its data."""
+        errors: list[Exception] = []
+        for name in self._candidates(value):
+            try:
+                return name, self._members[name].write(value)
+            except Exception as error:  # `list[int] | list[str]` has two members for a list
+                errors.append(error)
+        if errors:
+            raise errors[0]
+        raise TypeError(f"expected {' | '.join(self._members)}, got {type(value).__name__}")
+
+    def _candidates(self, value: object) -> list[str]:
+        """List the members that may take a value, beginning with that of the nearest class."""
+        classes: list[type] = list(type(value).__mro__)
+        if type(value) is int:
+            classes.append(float)
+        return [
+            name
+            for cls in classes
+            for name, shape in self._members.items()
+            if cls is (dict if isinstance(shape, DictWithTypes) else shape.cls)
+        ]
+
+    def _needs_name(self, name: str, value: object, data: Data) -> bool:
+        kind = kind_of(data)
+        if kind in _OWN_TYPES_OF_JSON and self._members[name].cls is kind:
+            return False
+        if kind in _OWN_TYPES_OF_JSON and type(value) is kind:  # a literal
+            return False
+        return any(kind in shape.kinds() for other, shape in self._members.items() if other != name)
+
+    @override
+    def read(self, data: Data) -> Any:
+        if kind_of(data) is not dict or TYPE not in data:
+            return self._read_without_name(data)
+        name = str(data[TYPE])
+        if name not in self._members:
+            name = self._present_names.get(name, name)
+        if name not in self._members:
+            raise ValueError(f"{TYPE} must be one of {list(self._members)}, got {quoted(name)}")
+        if VALUE in data:
+            return self._members[name].read(data[VALUE])
+        return self._members[name].read({key: item for key, item in data.items() if key != TYPE})
+
+    def _read_without_name(self, data: Data) -> Any:
+        """Find the one member that fits. Another program may have written the data."""
+        kind = kind_of(data)
+        if kind in _OWN_TYPES_OF_JSON:
+            for shape in self._members.values():
+                is_literal = isinstance(shape, Literals) and data in shape.values
+                if (is_literal or shape.cls is kind) and kind in shape.kinds():
+                    return shape.read(data)
+        names = [name for name, shape in self._members.items() if kind in shape.kinds()]
+        if len(names) == 1:
+            return self._members[names[0]].read(data)
+        values = self._fitting(names or list(self._members), data)
+        if not values:
+            raise ValueError(f"it is none of {' | '.join(self._members)}")
+        ignored = {name: _ignored_keys(self._members[name], data) for name in values}
+        best = [name for name in values if ignored[name] == min(ignored.values())]
+        if len(best) > 1:
+            raise ValueError(f"it fits {' and '.join(best)}; name one of them in the key {TYPE}")
+        return values[best[0]]
+
+    def _fitting(self, names: list[str], data: Data) -> dict[str, Any]:
+        """Read the data as each of some members; return the values of those that it fits."""
+        outer = _trials.get()
+        trials = {} if outer is None else outer
+        place = (self, id(data))
+        if place not in trials:
+            token = _trials.set(trials)
+            try:
+                trials[place] = _Trial(data, self._try_each(names, data))
+            finally:
+                _trials.reset(token)
+        return trials[place].values
+
+    def _try_each(self, names: list[str], data: Data) -> dict[str, Any]:
+        values: dict[str, Any] = {}
+        for name in names:
+            try:
+                values[name] = self._members[name].read(data)
+            except (MemoryError, RecursionError):
+                raise
+            except Exception:  # noqa: S112 - it is not this member
+                continue
+        return values
+
+    @override
+    def kinds(self) -> Collection[type]:
+        kinds = {kind for shape in self._members.values() for kind in shape.kinds()}
+        return kinds | {dict} if self._is_ambiguous() else kinds
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return self._members.values()
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return not self._is_ambiguous() or self._has_discriminator()
+
+    def _is_ambiguous(self) -> bool:
+        """Tell whether two members write the same kind of data."""
+        kinds = Counter(kind for shape in self._members.values() for kind in shape.kinds())
+        return any(number > 1 for number in kinds.values())
+
+    def _has_discriminator(self) -> bool:
+        """Tell whether all members but None have a field whose literal values tell them apart."""
+        members = [shape for shape in self._members.values() if shape.cls is not NoneType]
+        literals = [_literal_fields(shape) for shape in members]
+        for key in literals[0]:
+            if all(key in each for each in literals):
+                values = [value for each in literals for value in each[key]]
+                if len(values) == len(set(values)):
+                    return True
+        return False
+
+
+def _literal_fields(shape: Shape) -> dict[str, tuple[object, ...]]:
+    """Return the allowed values of each field that is a `Literal`."""
+    if not isinstance(shape, WithFields):
+        return {}
+    return {it.key: it.shape.values for it in shape.fields if isinstance(it.shape, Literals)}
+
+
+def _ignored_keys(shape: Shape, data: Data) -> int:
+    """Count the keys of the data that a member has no field for."""
+    if kind_of(data) is not dict or not isinstance(shape, WithFields):
+        return 0
+    return len(data.keys() - {field.key for field in shape.fields})
