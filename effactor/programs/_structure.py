@@ -28,6 +28,7 @@ import functools
 import inspect
 import re
 import sys
+from contextvars import ContextVar
 from types import CodeType, CoroutineType
 from typing import TYPE_CHECKING, Any, TypeGuard, cast, dataclass_transform
 
@@ -48,6 +49,9 @@ _REPR_NODES = 60
 
 _base: list[type[Any]] = []
 
+on_build: ContextVar[Callable[[object], None] | None] = ContextVar("effactor_build", default=None)
+"""Is called with each new node. A durable run sets it, to notice programs that are discarded."""
+
 
 def node_base(cls: type[Any]) -> None:
     """Name the class of programs; structure cannot import it without a circle."""
@@ -63,8 +67,9 @@ def slotted(cls: P) -> P:
     body = {name: v for name, v in vars(cls).items() if name not in {"__dict__", "__weakref__"}}
     annotations = inspect.get_annotations(cls)
     names = body["_field_names"] = (*getattr(cls, "_field_names", ()), *annotations)
-    exec(_init_code(names), vars(sys.modules[cls.__module__]), body)  # noqa: S102 - as dataclasses do
-    init = body["__init__"]
+    made: dict[str, Any] = {}
+    exec(_init_code(names), vars(sys.modules[cls.__module__]), made)  # noqa: S102 - as dataclasses do
+    init = body["__init__"] = made["make_init"](on_build.get)
     init.__qualname__ = f"{cls.__qualname__}.__init__"
     init.__annotations__ = {**annotations, "return": None}
     init.__defaults__ = tuple(body.pop(name) for name in names if name in body) or None
@@ -74,8 +79,15 @@ def slotted(cls: P) -> P:
 
 @functools.cache
 def _init_code(names: tuple[str, ...]) -> CodeType:
-    stores = "".join(f"\n    self.{name} = {name}" for name in names)
-    return compile(f"def __init__(self, {', '.join(names)}):{stores}", "<node>", "exec")
+    lines = [
+        "def make_init(observer):",
+        f"    def __init__(self, {', '.join(names)}):",
+        *(f"        self.{name} = {name}" for name in names),
+        "        if observer() is not None:",
+        "            observer()(self)",
+        "    return __init__",
+    ]
+    return compile("\n".join(lines), "<node>", "exec")
 
 
 def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:

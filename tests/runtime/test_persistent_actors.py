@@ -144,7 +144,7 @@ def inside(system: ActorSystem, path: str = "/ada") -> Any:
 def with_store(system: ActorSystem, store: str) -> Any:
     """Give the system of a world a store, and return that."""
     inner = system_of(system)
-    inner.store = inner.store_at("test", store)
+    inner.own_store = inner.store_at("test", store)
     return inner.store
 
 

@@ -38,6 +38,7 @@ DEFECT: Final = 2
 INTERRUPT: Final = 3
 EVALUATE: Final = 4  # none yet: there is a program to evaluate first
 GIVEN: Final = 5  # an outcome that is taken back if an interrupt comes first
+FORKED: Final = 6  # as `EVALUATE`, before the first turn of a fork
 
 FUEL: Final = 4096
 """Nodes that a fiber evaluates before its interpreter is asked whether to go on."""

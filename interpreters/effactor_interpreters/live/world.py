@@ -203,6 +203,7 @@ class LiveWorld:
     names: Names = Names()
 
     direct: bool = True
+    reaches_servers: bool = True
 
     def __init__(self, *, inline: bool = True) -> None:
         self.inline: bool = inline

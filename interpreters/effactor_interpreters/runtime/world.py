@@ -51,11 +51,14 @@ class World(Protocol):
         direct: Whether nothing but the mailbox decides what becomes of a message that is sent.
         instant: Whether what is delivered is there at once, so that an idle actor may
             stop on the spot. The simulator says no.
+        reaches_servers: Whether the address of a server means that server. In the simulator it
+            names a store in memory.
     """
 
     inline: bool
     direct: bool
     instant: bool
+    reaches_servers: bool
     names: Names  # for systems that are given none
 
     @property

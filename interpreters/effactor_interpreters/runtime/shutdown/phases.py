@@ -1,6 +1,6 @@
 """The phases of a system's shutdown, as one state machine.
 
-    RUNNING -> CLOSING -> DRAINING -> STOPPING -> KILLING -> CLOSED
+    RUNNING -> SUSPENDING -> CLOSING -> DRAINING -> STOPPING -> KILLING -> CLOSED
 
 The phases follow each other in this order; some are left out. These events begin the next one: a
 call of `shutdown`, the end of the last run, quiescence, the end of the last actor, the deadline.
@@ -9,6 +9,8 @@ Invariants:
 
 * The callers of `shutdown` only wait, so cancelling a call changes nothing. A further call can only
   hurry: the most urgent mode and the earliest deadline count.
+* Durable runs are suspended first, while the system still works as before: their steps in flight
+  need the actors to finish. The mode "now", or an earlier deadline, ends that wait.
 * From CLOSING on, nothing comes in from outside: see `gate.py`. Runs are interrupted first, so that
   their finalisers can still use the actors.
 * In each mode, actors stop in turn, the latest first, so that `on_stopped` can use earlier ones. An
@@ -30,12 +32,14 @@ Rejected:
 from __future__ import annotations
 
 import asyncio
+import math
 from contextlib import suppress
+from contextvars import Context
 from enum import Enum
 from inspect import isawaitable
 from itertools import islice
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from effactor._arguments import seconds
 from effactor.actors._supervision import When, check_shutdown_mode
@@ -78,6 +82,9 @@ class Phase(Enum):
     RUNNING = "running"
     """The shutdown was not requested."""
 
+    SUSPENDING = "suspending"
+    """Durable runs start no more steps, and those in flight finish."""
+
     CLOSING = "closing"
     """Nothing comes in from outside; the runs are interrupted, and use the actors once more."""
 
@@ -94,6 +101,13 @@ class Phase(Enum):
     """Nothing is left; what did not even end then is left behind."""
 
 
+class _Request(NamedTuple):
+    """A call of `shutdown`, or a signal."""
+
+    mode: ShutdownManner
+    deadline: float  # on the loop's clock; infinite for none
+
+
 class Shutdown:
     """The end of one system."""
 
@@ -108,6 +122,8 @@ class Shutdown:
         self._groups: Iterator[tuple[list[Cell], StopRequest]] = iter(())
         self._ended = asyncio.Event()
         self._begun = asyncio.Event()
+        self._suspending: asyncio.Task[None] | None = None
+        self._requests: list[_Request] = []  # that wait for the end of SUSPENDING
 
     @property
     def words(self) -> str:
@@ -196,9 +212,33 @@ class Shutdown:
 
     def _begin(self, mode: ShutdownManner, timeout: float | None) -> None:
         """Begin, or go on more urgently than so far; the earliest deadline counts."""
+        if self.phase is Phase.RUNNING and self._system.durables and mode != "now":
+            self.phase = Phase.SUSPENDING
+            work = self._suspend_durable_runs(timeout)
+            self._suspending = self._system.loop.create_task(work, context=Context())
+            self._suspending.add_done_callback(self._end_suspending)
+        if self.phase is not Phase.SUSPENDING:
+            self._shut_down(mode, timeout)
+            return
+        deadline = math.inf if timeout is None else self._system.loop.time() + timeout
+        self._requests.append(_Request(mode, deadline))
+        if mode == "now" or deadline < self._requests[0].deadline:
+            self._end_suspending()
+
+    async def _suspend_durable_runs(self, timeout: float | None) -> None:
+        limit = math.inf if timeout is None else timeout / 2  # the actors need time, too
+        await asyncio.gather(*(each.suspend(limit) for each in self._system.durables))
+
+    def _end_suspending(self, _task: object = None) -> None:
+        requests, self._requests = self._requests, []
+        for mode, deadline in requests:
+            left = max(deadline - self._system.loop.time(), 0)
+            self._shut_down(mode, None if left == math.inf else left)
+
+    def _shut_down(self, mode: ShutdownManner, timeout: float | None) -> None:
         if self.phase is Phase.CLOSED:
             return
-        begins = self.phase is Phase.RUNNING
+        begins = self.phase in {Phase.RUNNING, Phase.SUSPENDING}
         if begins:
             self._close()
         if timeout is not None:
@@ -222,6 +262,8 @@ class Shutdown:
             end_back_off(cell)
         for run in list(system.runs):
             run.fiber.interrupt()
+        for durable in system.durables:
+            durable.interrupt()
         if system.subscriptions is not None:
             system.subscriptions.end()
         self._begun.set()

@@ -138,8 +138,8 @@ class Metrics:
 
     async def _runs(self) -> list[_Point]:
         found = Counter[str]()
-        for count in list(self._system.run_counters):
-            found.update(await count())
+        for durable in list(self._system.durables):
+            found.update(await durable.counts())
         return [(runs, {"effactor.run.state": state}) for state, runs in found.items()]
 
 

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.seam import Hosts
     from effactor_interpreters.runtime.scheduling.scheduler import Run
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.durable_runs import DurableRuns
     from effactor_interpreters.runtime.system.metrics import Metrics
     from effactor_interpreters.runtime.virtual.activation import Activations
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
@@ -138,18 +139,12 @@ class System(Registry):
         if renames is not None:
             self.codec = self.codec.with_renames(self.values.renames)  # which has checked them
         self.metrics: Metrics | None = None
-        self.run_counters: list[Callable[[], Awaitable[dict[str, int]]]] = []  # of open `Durable`s
-        self.machines: WeakKeyDictionary[Any, object] = WeakKeyDictionary()  # of durable runs
-        self.stores_before: list[Store | None] = []  # one for each open `Durable`
+        self.durables: list[DurableRuns] = []  # one for each open `Durable`
         self.late_store: str | None = None  # of a simulation: it is opened at its first use
         self.carrier: Carrier = Carrier(propagate)
         self.trace_with(None)
         if store is not None:
-            self.store = self.store_at("ActorSystem", store)
-
-    def open_machines(self) -> list[Any]:
-        """List the keys of `machines`, in any thread. Their values tell whose they are."""
-        return [it for known in self.machines.keyrefs() if (it := known()) is not None]
+            self.own_store = self.store_at("ActorSystem", store)
 
     def trace_with(self, tracer: Tracer | None) -> None:
         """Make spans with a tracer from now on; or none."""
@@ -168,10 +163,15 @@ class System(Registry):
         return self.carrier.fiber(table, owner, context=context)
 
     @cached_property
-    def store(self) -> Store | None:
-        """Where persistent actors that start now keep their states."""
+    def own_store(self) -> Store | None:
+        """The store of `ActorSystem(store=)`, or that of a simulation."""
         path = self.late_store
         return None if path is None else self.store_at("ActorSystem", path)
+
+    @property
+    def store(self) -> Store | None:
+        """Where persistent actors that start now keep their states."""
+        return self.durables[0].store if self.durables else self.own_store
 
     @cached_property
     def activations(self) -> Activations:
@@ -199,12 +199,11 @@ class System(Registry):
 
     def store_at(self, where: str, path: str | os.PathLike[str]) -> Store:
         """Open a store of persistent actors: a file, or a database of Postgres."""
-        from effactor_interpreters.live.world import LiveWorld
         from effactor_interpreters.storage import postgres
 
         if not _SERVER.search(url := str(path)):
             return self.database(where, "store", path)
-        if not isinstance(self.world, LiveWorld):  # a simulation has no servers
+        if not self.world.reaches_servers:
             return self.world.database(postgres.name_of(where, url))
         return self.databases.setdefault(url, postgres.Postgres(where, url))
 

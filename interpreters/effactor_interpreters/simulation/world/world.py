@@ -160,6 +160,7 @@ class SimulatedWorld:
     inline = False
     direct = False
     instant = False
+    reaches_servers = False
 
     def __init__(self, tape: Tape, seed: int, conditions: Conditions, max_refuels: int) -> None:
         self.tape = tape

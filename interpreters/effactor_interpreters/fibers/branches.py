@@ -1,0 +1,44 @@
+"""`Branch`: what an interpreter that replays programs learns about their structure.
+
+Only a durable run gives its fibers a branch. Operations reach an interpreter through its table, but
+the engine itself runs groups, forks and timeouts. So it reports these here.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._program import Program
+    from effactor_interpreters.runtime.world import Timer
+
+
+class Branch(Protocol):
+    """The whole program, a branch of a group, or a fork. A timeout's fiber shares its parent's."""
+
+    def group(self, name: str, concurrency: int | None) -> Branches:
+        """Begin a group of branches, such as those of a `gather`."""
+        ...
+
+    def fork(self, program: Program[Any, Any, Any]) -> Branch:
+        """Begin a fork, and return its branch."""
+        ...
+
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> Timer:
+        """Begin a timeout, which calls *expire* when it fires."""
+        ...
+
+    def raised(self, error: BaseException) -> None:
+        """Learn that the program's own code has raised an exception."""
+
+    def never_started(self, program: Program[Any, Any, Any]) -> None:
+        """Learn that this fork was interrupted before its first turn."""
+
+
+class Branches(NamedTuple):
+    """A group that has begun."""
+
+    concurrency: int | None  # a replayed group keeps the limit that it began with
+    branch: Callable[[int, Program[Any, Any, Any]], Branch]  # by its index and its program
