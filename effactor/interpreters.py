@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.redis.broker import RedisBroker
     from effactor_interpreters.brokers.redis.model import RedisModel
     from effactor_interpreters.dry_run.interpreter import dry_run
+    from effactor_interpreters.durable.engine import RunStatus
     from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.journal import RunStatus
     from effactor_interpreters.fibers.stepping import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.hosts.processes import ProcessHosts
@@ -91,7 +91,7 @@ _HOMES = {
     "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
     "Request": "effactor_interpreters.fibers.stepping",
     "Run": "effactor_interpreters.simulation.scenario.run",
-    "RunStatus": "effactor_interpreters.durable.journal",
+    "RunStatus": "effactor_interpreters.durable.engine",
     "SQLiteRegistryStore": "effactor_interpreters.runtime.virtual.sqlite",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.stepping",

@@ -1,7 +1,9 @@
-"""The durable interpreter: a program with an id goes on where it was after a crash.
+"""The durable interpreter: a program with an id continues where it was after a crash.
 
-`machine` is a run without I/O: events go in, steps come out. `performer` performs one step in an
-actor system. `driver` connects the two through the `journal`, and `interpreter` is the public API.
-
-On Temporal, `workflow` connects the two, `travel` encodes steps, and `temporal` is the client.
+- `interpreter` is the public API. It stands on an `engine`: `sql_engine` or `temporal`.
+- `machine` is a run without I/O: `events` go in, and `steps` come out. It numbers what the program
+  begins (`positions`), keeps its `timers`, and lets `recorder` compare a replay with the journal.
+- `performer` performs one step in an actor system, and `restarts` repairs a failed run.
+- On SQLite, `driver` connects machine and performer through the `journal`.
+- On Temporal, `workflow` connects them, and `travel` encodes steps.
 """

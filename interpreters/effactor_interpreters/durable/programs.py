@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 from effactor._arguments import check_type
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import module_of
-from effactor.errors import RunStuck, Unencodable
+from effactor.errors import Unencodable
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program
 
@@ -20,29 +20,53 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.coordination._handle import Handle
-    from effactor.programs._environment import Again
     from effactor.programs._program import Program
     from effactor_interpreters.storage.values import Values
 
 
-class Call(NamedTuple):
-    """A call of a program, as it is stored."""
+class ProgramCall(NamedTuple):
+    """A call of a program, as it is stored.
+
+    Attributes:
+        name: Of the function.
+        text: For readers.
+        digest: Equal for equal calls, however their arguments are spelled.
+        body: The encoded seed of the run, the arguments, and the headers of its trace.
+    """
 
     name: str
-    text: str  # for readers
-    digest: str  # equal for equal calls, however their arguments are spelled
-    body: str  # the seed of the run, the arguments, and the headers of its trace if it has one
+    text: str
+    digest: str
+    body: str
+
+
+class DecodedCall(NamedTuple):
+    """What the body of a `ProgramCall` holds."""
+
+    seed: str
+    program: Program[Any, Any, Any]
+    trace: dict[str, str]
+
+
+class _Known(NamedTuple):
+    body: Any  # the `function` of its blocks
+    signature: inspect.Signature
 
 
 @final
 class Programs:
-    """The `programs` of a `Durable`, by name."""
+    """The `programs` of a `Durable`, by name.
+
+    Attributes:
+        values: Encodes what their runs store.
+        users: The run that uses each queue and semaphore.
+    """
 
     def __init__(self, where: str, programs: Iterable[Callable[..., Any]], values: Values) -> None:
         check_type(where, "programs", programs, Iterable, "a list of functions with @program")
-        self.values = values
-        self.users: WeakKeyDictionary[Handle, str] = WeakKeyDictionary()  # the run of each queue
-        self._known: dict[str, tuple[Any, inspect.Signature]] = {}
+        self.values: Values = values
+        self.users: WeakKeyDictionary[Handle, str] = WeakKeyDictionary()
+        self._known: dict[str, _Known] = {}
         for each in programs:
             body = getattr(each, "__effactor_program__", None)
             if body is None:
@@ -50,70 +74,86 @@ class Programs:
                     f"{where}: programs must be functions with @program, not called, got "
                     f"{quoted(each)}"
                 )
-            name, signature = body.function.__name__, inspect.signature(body.function)
-            if self._known.setdefault(name, (body, signature))[0] is not body:
+            name = body.function.__name__
+            known = self._known.setdefault(name, _Known(body, inspect.signature(body.function)))
+            if known.body is not body:
                 raise ValueError(f"{where}: two programs have the name {name}; rename one")
 
-    def call_of(self, where: str, program: Any, seed: str, *trace: dict[str, str]) -> Call:
+    def call_of(
+        self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
+    ) -> ProgramCall:
         """Check that *program* is a call of one of these, and encode it."""
+        with self.values.naming_shared():
+            signature = self._signature_of(where, program)
+            name = program.function.function.__name__
+            text = _text_of(name, program.args, program.kwargs)
+        try:
+            arguments = signature.bind(*program.args, **program.kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"{where}: {text}: {error}") from None
+        try:
+            body = self.values.dumps([seed, list(program.args), program.kwargs, trace or {}])
+        except Unencodable as error:
+            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # its place in that list
+            raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
+        digest = self.values.digest
+        not_default = {
+            parameter: value
+            for parameter, value in arguments.items()
+            if digest(value) != digest(signature.parameters[parameter].default)
+        }
+        return ProgramCall(name, text, digest([name, not_default]), body)
+
+    def _signature_of(self, where: str, program: Any) -> inspect.Signature:
         if not isinstance(a_program(where, "program", program), Block):
             raise TypeError(
                 f"{where}: program must be a call of a function with @program, got "
                 f"{quoted(program)}; move what surrounds the call into such a function"
             )
-        name, args, kwargs = program.function.function.__name__, program.args, program.kwargs
-        body, signature = self._known.get(name, (None, None))
-        if body is not program.function or signature is None:
+        name = program.function.function.__name__
+        known = self._known.get(name)
+        if known is not None and known.body is program.function:
+            return known.signature
+        way_out = "add it"
+        if known is not None:
             way_out = "if its cell has run again, make a new Durable with the new function"
-            raise ValueError(
-                f"{where}: {name} is not among the programs ({', '.join(self._known)}); "
-                + ("add it" if body is None else way_out)
-            )
-        texts = [*map(quoted, args), *(f"{key}={quoted(it)}" for key, it in kwargs.items())]
-        text = f"{name}({', '.join(texts)})"
-        try:
-            digest, given = self.values.digest, signature.bind(*args, **kwargs).arguments
-        except TypeError as error:
-            raise TypeError(f"{where}: {text}: {error}") from None
-        defaults = {key: signature.parameters[key].default for key in given}
-        said = {key: it for key, it in given.items() if digest(it) != digest(defaults[key])}
-        try:
-            stored = self.values.dumps([seed, list(args), kwargs, *filter(None, trace)])
-        except Unencodable as error:
-            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # its place in that list
-            raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
-        return Call(name, text, digest([name, said]), stored)
+        listed = ", ".join(self._known)
+        raise ValueError(f"{where}: {name} is not among the programs ({listed}); {way_out}")
 
-    def again(self, run: str, again: Again, seed: str) -> Call:
-        """Encode the call with which a run goes on, or raise `RunStuck`."""
+    def decode(self, name: str, body: str) -> DecodedCall:
+        """Decode a stored call; raise `ValueError` with the reason if this code cannot run it."""
+        known = self._known.get(name)
+        if known is None:
+            raise ValueError(f"its program {name} is not among the programs; add it")
+        parts = self.values.loads(body)
+        if class_of(parts) is not list or [*map(class_of, parts)] != [str, list, dict, dict]:
+            raise ValueError("it was not started by Durable.start; cancel it by force")
+        seed, args, kwargs, trace = parts
         try:
-            return self.call_of("Again", again.program, seed)
-        except (TypeError, ValueError) as error:
-            raise RunStuck(run, str(error)) from None
+            known.signature.bind(*args, **kwargs)
+        except TypeError as error:
+            way_out = "keep its parameters, and give a new one a default"
+            raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
+        return DecodedCall(seed, Block(known.body, tuple(args), kwargs), trace)
 
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of the modules of the programs, and of those that these import."""
         found: dict[str, dict[str, Any]] = {}
-        bodies: list[Any] = [body for body, _ in self._known.values()]
+        bodies = [known.body for known in self._known.values()]
         while bodies:
             function = inspect.unwrap(bodies.pop().function)
-            if (name := module_of(function)) not in found:
-                found[name] = function.__globals__
-                inner: list[Any] = [
-                    it for it in found[name].values() if class_of(it) is FunctionType
+            module = module_of(function)
+            if module not in found:
+                found[module] = function.__globals__
+                bodies += [
+                    each.__effactor_program__
+                    for each in function.__globals__.values()
+                    if class_of(each) is FunctionType and hasattr(each, "__effactor_program__")
                 ]
-                bodies += filter(None, (getattr(it, "__effactor_program__", None) for it in inner))
         return found
 
-    def decode(self, name: str, stored: str) -> tuple[str, Program[Any, Any, Any], Any]:
-        """Return the seed, the program and the trace of a stored call."""
-        if name not in self._known:
-            raise ValueError(f"its program {name} is not among the programs; add it")
-        body, signature = self._known[name]
-        seed, args, kwargs, *trace = self.values.loads(stored)
-        try:
-            signature.bind(*args, **kwargs)
-        except TypeError as error:
-            way_out = "keep its parameters, and give a new one a default"
-            raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return seed, Block(body, tuple(args), kwargs), trace[0] if trace else {}
+
+def _text_of(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
+    texts = [quoted(value) for value in args]
+    texts += [f"{parameter}={quoted(value)}" for parameter, value in kwargs.items()]
+    return f"{name}({', '.join(texts)})"

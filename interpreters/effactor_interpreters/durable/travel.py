@@ -11,7 +11,7 @@ from typing_extensions import override
 from effactor._fields import fields
 from effactor._quoting import class_of
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.machine import STEPS
+from effactor_interpreters.durable.steps import STEPS
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:

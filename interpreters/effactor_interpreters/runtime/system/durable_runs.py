@@ -5,11 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from collections.abc import Awaitable
+    from collections.abc import Mapping
 
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.world import Store
+    from effactor_interpreters.storage.store import Store
 
 
 class DurableRuns(Protocol):

@@ -11,7 +11,6 @@ from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Never, cast
-from weakref import WeakKeyDictionary
 
 from typing_extensions import override
 
@@ -40,7 +39,7 @@ from effactor_interpreters.runtime.system.registry import NAMELESS, Registry
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Mapping
+    from collections.abc import Callable, Collection, Mapping
     from concurrent.futures import Executor
 
     from effactor.actors._envelope import SendOptions

@@ -1,0 +1,149 @@
+"""`DiscardWatcher`: notices a statement that builds a program and discards it.
+
+`free_call(charge)` without `yield from` does nothing, and the run would report success. A type
+checker finds that, but a durable run must not depend on one.
+
+Each new node is reported here. The caller's next instruction says what becomes of it: the result of
+a statement is popped at once. A function that returns the node is followed to its caller. Functions
+written in C have no frames, so `steps.extend(map(make, items))` looks like a discard, too. So a
+suspect counts only if nothing refers to it when the program next does something.
+
+Rejected: `sys.setprofile`, which makes newer Pythons instrument all code again at each call;
+`__del__` on programs, which would slow down each step of each interpreter; and reading the source,
+which does not tell what a function returns.
+"""
+
+from __future__ import annotations
+
+import dis
+import sys
+from bisect import bisect_right
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
+
+from effactor.programs._structure import is_program
+
+if TYPE_CHECKING:
+    from types import CodeType, FrameType
+
+    from effactor.programs._program import Program
+
+_Fate = Literal["returned", "popped", "never read", "used"]
+
+_JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT"})
+_SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN"})
+_LONGEST_WAY: Final = 20  # instructions that are followed; jumps may form a circle
+
+
+class Discard(NamedTuple):
+    """A program that was built and discarded, and the statement that did so."""
+
+    program: Program[Any, Any, Any]
+    file: str
+    line: int
+
+
+class _Fates(NamedTuple):
+    """For each instruction of a function, what becomes of a value that the one before it leaves."""
+
+    offsets: list[int]
+    fates: list[_Fate]
+
+
+@lru_cache(maxsize=1024)
+def _fates_in(code: CodeType) -> _Fates:
+    instructions = list(dis.get_instructions(code))
+    offsets = [instruction.offset for instruction in instructions]
+    read = {name for instruction in instructions for name in _variables_read(instruction)}
+
+    def fate(index: int) -> _Fate:
+        for _ in range(_LONGEST_WAY):
+            instruction = instructions[index]
+            if instruction.opname in _JUMPS:
+                index = offsets.index(instruction.argval)
+            elif instruction.opname in _SKIPPED and index + 1 < len(instructions):
+                index += 1
+            else:
+                return _fate_at(instruction, read)
+        return "used"
+
+    return _Fates(offsets, [fate(index) for index in range(len(instructions))])
+
+
+def _variables(instruction: dis.Instruction) -> tuple[str, ...]:
+    """List the variables of an instruction: since Python 3.13 some have two."""
+    names: Any = instruction.argval
+    return (names,) if isinstance(names, str) else tuple(names)
+
+
+def _variables_read(instruction: dis.Instruction) -> tuple[str, ...]:
+    if instruction.opname.startswith("LOAD_FAST"):
+        return _variables(instruction)
+    if instruction.opname == "STORE_FAST_LOAD_FAST":
+        return _variables(instruction)[1:]
+    return ()
+
+
+def _fate_at(instruction: dis.Instruction, read: set[str]) -> _Fate:
+    if instruction.opname == "RETURN_VALUE":
+        return "returned"
+    if instruction.opname == "POP_TOP":
+        return "popped"
+    if instruction.opname.startswith("STORE_FAST") and _variables(instruction)[0] not in read:
+        return "never read"
+    return "used"
+
+
+def _fate_in(frame: FrameType) -> _Fate:
+    """Say what a function does with the result of the call that it is making."""
+    offsets, fates = _fates_in(frame.f_code)
+    index = bisect_right(offsets, frame.f_lasti)
+    return fates[index] if index < len(fates) else "used"
+
+
+@final
+class DiscardWatcher:
+    """Watches the nodes that one run builds."""
+
+    def __init__(self) -> None:
+        self._suspect: Discard | None = None
+        self._found: Discard | None = None
+
+    def built(self, node: object, constructor: FrameType) -> None:
+        """Learn of a new node, and the frame of its `__init__`."""
+        if self._suspect is not None:
+            self._judge_suspect()
+        frame = constructor.f_back
+        while frame is not None:
+            module: str = frame.f_globals.get("__name__", "")
+            if module.startswith("effactor_interpreters."):
+                return  # the engine has built it, or has asked for it
+            # The functions that build programs return what they have built.
+            fate = "returned" if module.startswith("effactor.") else _fate_in(frame)
+            if fate == "used":
+                return
+            if fate != "returned":
+                self._suspect_of(node, frame, fate)
+                return
+            frame = frame.f_back
+
+    def _suspect_of(self, node: object, frame: FrameType, fate: _Fate) -> None:
+        if not is_program(node):
+            return
+        self._suspect = Discard(node, frame.f_code.co_filename, frame.f_lineno)
+        if fate == "never read":  # its variable refers to it, but that is of no use
+            self._found = self._suspect
+
+    def _judge_suspect(self) -> None:
+        suspect = self._suspect
+        assert suspect is not None
+        self._suspect = None
+        unused = Discard(object(), "", 0)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        if sys.getrefcount(suspect.program) == sys.getrefcount(unused.program):
+            self._found = self._found or suspect
+
+    def found(self) -> Discard | None:
+        """Return a program that was discarded so far. Call it when the program hands over."""
+        if self._suspect is not None:
+            self._judge_suspect()
+        return self._found

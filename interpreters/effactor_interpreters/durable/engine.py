@@ -1,0 +1,226 @@
+"""`Engine`: what stores and performs the runs of a `Durable`. One is SQL, and one is Temporal."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, final
+
+from effactor._quoting import quoted
+from effactor.errors import AskFailed, RunStuck, Undecodable
+from effactor.programs._exits import Died
+from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.performer import LOG, error_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.performer import Performer
+    from effactor_interpreters.durable.programs import ProgramCall, Programs
+    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.storage.store import Store
+
+State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class RunStatus:
+    """What is known of a durable run.
+
+    Attributes:
+        id: The id of the run.
+        program: The call that started it, as text.
+        state: "running" also while no process owns the file; "stuck"; or how it has ended:
+            "succeeded", "failed" (a failure or a defect) or "cancelled".
+        started: The time of its start.
+        changed: The time of its last event.
+        waits: What it waits for, as texts; at most 20.
+        reason: Why it is stuck or has failed; otherwise empty.
+    """
+
+    id: str
+    program: str
+    state: State
+    started: datetime
+    changed: datetime
+    waits: tuple[str, ...]
+    reason: str
+
+
+class Environment(NamedTuple):
+    """What the runs of one `Durable` share."""
+
+    system: System
+    programs: Programs
+    performer: Performer
+
+
+class StartedRun(NamedTuple):
+    """The run that has an id: a new one, or one that had it before.
+
+    Attributes:
+        text: Its call, for readers.
+        digest: The digest of its call.
+        has_failed: Whether it had ended as failed.
+    """
+
+    text: str
+    digest: str
+    has_failed: bool = False
+
+
+class Engine(Protocol):
+    """Stores runs, and performs them while it is open.
+
+    A method that takes the id of a run raises `LookupError` if there is none. Each method raises
+    `StoreFailed` if the file or server cannot be used.
+    """
+
+    @property
+    def default_store(self) -> Store | None:
+        """Where persistent actors are stored if neither `Durable` nor its system has a store."""
+        ...
+
+    async def open(self) -> None:
+        """Begin to perform runs."""
+
+    async def suspend(self, grace_period: float) -> None:
+        """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
+
+    def interrupt(self) -> None:
+        """Start no more steps, and cancel those in flight now."""
+
+    async def close(self, *, is_orderly: bool) -> None:
+        """Release the runs, after `suspend`. An end that is not orderly counts as a crash."""
+
+    def machines(self) -> list[Machine]:
+        """List the runs that are in memory. Any thread may call it."""
+        ...
+
+    async def start(self, run: str, call: ProgramCall) -> StartedRun:
+        """Start a run, unless this id has one."""
+        ...
+
+    async def result(self, run: str) -> str:
+        """Wait for the encoded exit of a run; raise `RunStuck` or `RunSuspended`."""
+        ...
+
+    async def restart(self, run: str, at: int | None) -> None:
+        """Continue a failed run, as `plan_restart` says; raise `ValueError` for any other."""
+
+    async def signal(self, run: str, name: str, body: str) -> bool:
+        """Store a signal; return False if the run has ended."""
+        ...
+
+    async def cancel(self, run: str) -> bool:
+        """Store a cancellation; return False if the run has ended."""
+        ...
+
+    async def abandon(self, run: str) -> bool:
+        """End a run as cancelled, without its finalizers, if it is stuck; return whether it was."""
+        ...
+
+    async def status(self, run: str) -> RunStatus:
+        """Return the status of a run."""
+        ...
+
+    async def statuses(self, state: State | None) -> list[RunStatus]:
+        """Return the status of each run in a state, or of all; the oldest first."""
+        ...
+
+    async def counts(self) -> dict[str, int]:
+        """Count the runs in each state."""
+        ...
+
+    async def check(self, *, checks_actors: bool) -> dict[str, RunStuck]:
+        """Do `check_run` with each unfinished run; return the errors by id."""
+        ...
+
+    async def prune(self, seconds: float, store: Store | None) -> int:
+        """Delete old ended runs, and old replies in *store*; return the number of runs."""
+        ...
+
+
+def check_run(
+    run: str,
+    environment: Environment,
+    journal: Sequence[Event],
+    signals: Sequence[str],
+    *,
+    checks_actors: bool,
+) -> Iterator[None]:
+    """Replay a run, and perform nothing. It yields as `Machine.replay` does.
+
+    Args:
+        run: Its id.
+        environment: The code.
+        journal: Its events.
+        signals: The encoded values of signals that have not reached the journal yet.
+        checks_actors: Whether the system of *environment* has all classes of actors.
+
+    Raises:
+        RunStuck: If this code cannot replay it, read one of its signals, or perform an open step.
+    """
+    machine = Machine(run, environment, journal, is_silent=True)
+    try:
+        yield from machine.replay()
+        for body in [*(it.body for it in machine.unread() if it.kind == "signal"), *signals]:
+            environment.programs.values.loads(body)
+        if checks_actors:
+            _check_actor_classes(run, environment.performer, machine.open_operations())
+    except Undecodable as error:
+        raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None
+    finally:
+        machine.close()
+
+
+def _check_actor_classes(run: str, performer: Performer, operations: list[Any]) -> None:
+    for operation in operations:
+        kind = performer.missing_actor_class(operation)
+        if kind is not None and not performer.can_learn_actor_class(operation):
+            reason = f"it needs the virtual actor {operation.ref.path}; name its class in actors="
+            raise RunStuck(run, reason)
+
+
+def not_open(where: str) -> RuntimeError:
+    """Make the error for a call that needs an open `Durable`."""
+    return RuntimeError(
+        f'{where}: this Durable is not open; call it inside of "async with ActorSystem() as '
+        'system, Durable(system, ...) as durable"'
+    )
+
+
+def not_failed(run: str, state: State) -> ValueError:
+    """Make the error for the restart of a run that has not failed."""
+    ways_out = {
+        "running": "wait for its end",
+        "stuck": "it continues by itself in a process whose code fits",
+    }
+    way_out = ways_out.get(state, "start a run with another id")
+    return ValueError(f"restart: the run {quoted(run)} has not failed, it is {state}; {way_out}")
+
+
+def report_failure(machine: Machine, *, is_awaited: bool) -> None:
+    """Log the end of a failed run. A declared failure that a caller gets is not logged."""
+    if machine.ending is None or machine.ending.state != "failed":
+        return
+    assert machine.outcome is not None
+    error = error_of(machine.outcome)
+    text = "the run %s has failed: %s"
+    if isinstance(machine.outcome, Died):
+        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=error)
+    elif is_awaited:
+        return
+    elif isinstance(error, AskFailed):
+        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=error)
+    else:
+        LOG.warning(text, quoted(machine.run), machine.ending.reason)
+
+
+def report_unread(run: str, signals: Sequence[str]) -> None:
+    """Warn of the signals, by their names, that an ended run has not received."""
+    if signals:
+        texts = [f"signal {quoted(name)}" for name in signals]
+        LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(texts))

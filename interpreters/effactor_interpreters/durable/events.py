@@ -1,0 +1,186 @@
+"""The records of a journal: events, and what the program did in reaction to each.
+
+These records, and their JSON, are a file format: tests/durable/journals has a file of each release.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Final, Literal, NamedTuple, Self, final
+
+EventKind = Literal[
+    "start", "step", "timer", "timeout", "signal", "set aside", "cancel", "restart", "end"
+]
+EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
+
+# The `detail` of the event of a step.
+SUCCEEDED: Final = "succeeded"
+FAILED: Final = "failed"
+UNANSWERED: Final = "unanswered"  # an ask that has failed, but may have had its effect
+
+to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+_END_OF_9999: Final = 253_402_300_799
+
+
+class Event(NamedTuple):
+    """Something that has happened to a run.
+
+    Attributes:
+        number: Its place in the journal; the start has 0.
+        at: When the program saw it, in seconds since 1970.
+        kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
+            is a signal of a foreign sender that could not be decoded.
+        key: The position of the step, timer or timeout; the name of the program or signal; or the
+            state in which the run has ended.
+        what: A text for readers.
+        body: The encoded call, value or exit.
+        detail: For a step, `SUCCEEDED`, `FAILED` or `UNANSWERED`; for a timeout, its `TimeoutRank`;
+            for a restart, the new seed; for the end of a failed run, its `FailurePoint`.
+        reaction: The encoded `Reaction`.
+        is_settled: Whether *reaction* is complete. It is not for an event that no program has got
+            past yet: the start, an event at which the run got stuck, or one that a restart has
+            reopened. Any code may add to such a reaction, and then it is stored again.
+    """
+
+    number: int
+    at: float
+    kind: EventKind
+    key: str = ""
+    what: str = ""
+    body: str = ""
+    detail: str = ""
+    reaction: str = "{}"
+    is_settled: bool = False
+
+
+class Entry(NamedTuple):
+    """Something that a program has begun.
+
+    Attributes:
+        position: Where; see `positions`.
+        kind: What. A "pause" is the sleep of a schedule.
+        name: Such as "call charge". It is compared in a replay, as *kind* and *digest* are.
+        digest: Of the arguments of a step.
+        text: For readers, such as "call charge(100)".
+        arguments: For readers: the text of each argument of a step, by its parameter's name.
+        branch: In the first entry of a branch, the digest of the call that the branch is.
+        concurrency: The limit of a group, if it has one.
+        seed: The part of a step's key that a restart has changed; empty for the run's first seed.
+    """
+
+    position: str
+    kind: EntryKind
+    name: str
+    digest: str = ""
+    text: str = ""
+    arguments: dict[str, str] | None = None
+    branch: str = ""
+    concurrency: int | None = None
+    seed: str = ""
+
+
+@final
+@dataclass(slots=True)
+class Reaction:
+    """What a program has done between one event and its next wait.
+
+    Attributes:
+        begun: By position. What was cancelled in the same reaction has had no effect, and is not
+            listed at all.
+        cancelled: The positions of earlier entries that the program no longer waits for.
+        received: For the position of each wait that has got a signal, the number of that event.
+        patches: The names for which `free_patched` has first answered True.
+        has_ended: Whether the program has ended.
+        was_ignored: Whether the program did not wait for the step or timer of the event.
+    """
+
+    begun: dict[str, Entry] = field(default_factory=dict[str, Entry])
+    cancelled: list[str] = field(default_factory=list[str])
+    received: dict[str, int] = field(default_factory=dict[str, int])
+    patches: list[str] = field(default_factory=list[str])
+    has_ended: bool = False
+    was_ignored: bool = False
+
+    def dumps(self) -> str:
+        """Encode it, without its empty parts."""
+        parts = {
+            "begun": [_without_empty(entry) for entry in self.begun.values()],
+            "cancelled": self.cancelled,
+            "received": self.received,
+            "patches": self.patches,
+            "has_ended": self.has_ended,
+            "was_ignored": self.was_ignored,
+        }
+        return to_json({name: part for name, part in parts.items() if part})
+
+    @classmethod
+    def loads(cls, text: str) -> Self:
+        """Decode it; raise `ValueError` if the text is damaged."""
+        try:
+            parts = json.loads(text)
+            entries = [Entry(**each) for each in parts.get("begun", ())]
+            return cls(
+                {entry.position: entry for entry in entries},
+                list(parts.get("cancelled", ())),
+                dict(parts.get("received", ())),
+                list(parts.get("patches", ())),
+                bool(parts.get("has_ended")),
+                bool(parts.get("was_ignored")),
+            )
+        except (AttributeError, TypeError, RecursionError) as error:
+            raise ValueError(f"it is not a reaction: {error}") from None
+
+
+def _without_empty(entry: Entry) -> dict[str, object]:
+    return {name: value for name, value in zip(Entry._fields, entry, strict=True) if value}
+
+
+class TimeoutRank(NamedTuple):
+    """Which of the open timeouts that began at one position has fired.
+
+    Attributes:
+        rank: Its index among them; 0 is the outermost.
+        total: Their number.
+        seconds: Its length.
+    """
+
+    rank: int
+    total: int
+    seconds: float
+
+
+class FailurePoint(NamedTuple):
+    """Where the failure of a run came from, and so where `restart` continues.
+
+    Attributes:
+        number: The event: the outcome of the failed step, or the timeout that has fired.
+        is_in_body: Whether the program's own code has failed instead, after that event.
+    """
+
+    number: int
+    is_in_body: bool
+
+
+class Wait(NamedTuple):
+    """Something for which a run waits.
+
+    Attributes:
+        position: Where it has begun.
+        kind: "step", "signal" or "timer".
+        text: For readers.
+        due: For a timer, in seconds since 1970.
+    """
+
+    position: str
+    kind: str
+    text: str
+    due: float | None = None
+
+    def describe(self) -> str:
+        """Return the text, with the time at which a timer is due."""
+        if self.due is None:
+            return self.text
+        due = datetime.fromtimestamp(min(self.due, _END_OF_9999), UTC)
+        return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"

@@ -1,0 +1,227 @@
+"""`Performer`: performs one step in an actor system, and encodes its outcome."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+from collections.abc import Mapping
+from dataclasses import replace
+from inspect import signature
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
+
+from effactor._arguments import check_callable, check_type
+from effactor._quoting import class_of, error_text
+from effactor.actors._envelope import SendOptions
+from effactor.actors._ref import binding_of
+from effactor.actors._virtual import ROOT, Address
+from effactor.errors import (
+    HandlerFailed,
+    MailboxFull,
+    StoreFailed,
+    Undecodable,
+    Unencodable,
+    UnhandledEffect,
+)
+from effactor.programs._effects import Perform, effect_class
+from effactor.programs._environment import current_key, free_call
+from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._operation import Operation
+from effactor.programs._program import pure
+from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.carrying import using
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.storage.values import Values
+
+LOG: Final = logging.getLogger("effactor.durable")
+_LONGEST_CHAIN: Final = 20
+
+
+class StepOutcome(NamedTuple):
+    """What has come of a step.
+
+    Attributes:
+        body: The encoded exit.
+        error: The exception itself, if the step has raised one in this process. Only its traceback
+            is used, which cannot be stored.
+    """
+
+    body: str
+    error: BaseException | None = None
+
+
+class StepStuck(Exception):
+    """A step has no outcome with this code, so its run is stuck. The text is the reason."""
+
+
+@final
+class Performer:
+    """Performs steps. Each message has the step's key as its id, unless it has one of its own."""
+
+    def __init__(
+        self,
+        system: ActorSystem,
+        handlers: Mapping[type[Any], Callable[[Any], Any]],
+        values: Values,
+    ) -> None:
+        check_type("Durable", "handlers", handlers, Mapping, "a dict from effects to functions")
+        for effect, function in handlers.items():
+            name = effect_class("Durable: handlers", effect).__name__
+            if issubclass(effect, Operation):
+                way_out = f"write handle(on({name})(...)) inside of the program"
+                raise TypeError(f"Durable: handlers takes only subclasses of Effect; {way_out}")
+            check_callable("Durable", f"handlers[{name}]", function, "a function")
+        self._public = system
+        self._system = system_of(system)
+        self._handlers = dict(handlers)
+        self._values = values
+        # The reason for each key. This code would only have the effect again, and fail again.
+        self._unstorable: dict[str, str] = {}
+
+    async def perform(self, step: Step) -> StepOutcome:
+        """Perform a step. It is cancelled if the system closes meanwhile.
+
+        Raises:
+            StoreFailed: If a persistent actor could not store; the step is to be performed again.
+            StepStuck: If a class is missing, or the outcome cannot be stored.
+        """
+        if step.key in self._unstorable:
+            raise StepStuck(self._unstorable[step.key])
+        with self._values.naming_shared():
+            outcome = await self._exit_of(step)
+            error = error_of(outcome)
+            if error is not None:
+                self._raise_if_no_outcome(step, error)
+            if class_of(step.operation) is Tell:
+                outcome = _outcome_of_tell(step, error)
+            try:
+                body = self._values.dumps_exit(outcome)
+            except Unencodable as refusal:
+                reason = _unstorable(step, refusal)
+                self._unstorable[step.key] = reason
+                raise StepStuck(reason) from None
+        return StepOutcome(body, error if isinstance(error, BaseException) else None)
+
+    async def _exit_of(self, step: Step) -> Exit[Any, Any]:
+        current_key.set(step.key)
+        if self._system.closing:
+            raise asyncio.CancelledError
+        with using(self._system.carrier.continued(step.trace)):
+            outcome = await self._public.run_free(self._program(step).exit())
+        if self._system.closing:  # an ask has failed only because its actor was stopped
+            raise asyncio.CancelledError
+        return outcome
+
+    def _raise_if_no_outcome(self, step: Step, error: object) -> None:
+        """Raise for an error that is a fault of the deployment, and says nothing about the step."""
+        if self.missing_actor_class(step.operation):
+            raise StepStuck(str(error))
+        cause = error.cause if isinstance(error, HandlerFailed) else None
+        if isinstance(cause, Undecodable) and cause.type_name == "stored value":
+            raise StepStuck(str(cause))  # the state or the reply of a persistent actor
+        if isinstance(cause, StoreFailed):
+            raise cause
+
+    def missing_actor_class(self, operation: Any) -> str | None:
+        """Return the kind of the virtual actor that an operation needs, if this system lacks it."""
+        if class_of(operation) not in {Ask, Tell} or not operation.ref.path.startswith(ROOT):
+            return None
+        kind: str = operation.ref.path.split("/")[2]
+        return None if kind in self._system.activations.kinds else kind
+
+    def can_learn_actor_class(self, operation: Any) -> bool:
+        """Tell whether the ref of an ask or tell has its class, which needs no arguments."""
+        binding = binding_of(operation.ref)
+        return isinstance(binding, Address) and _needs_no_arguments(binding.cls)
+
+    def _program(self, step: Step) -> Program[Any, Any]:
+        operation: Any = step.operation
+        kind = class_of(operation)
+        if kind is Perform:
+            name = f"perform {class_of(operation.effect).__name__}"
+            return pure(operation.effect).bind(self._handled).named(name)
+        if kind not in {Ask, Tell, AskEphemeral}:
+            return cast("Program[Any, Any]", operation)
+        options = _with_id(operation.options, step.key)
+        if kind is AskEphemeral:
+            return AskEphemeral(operation.actor, operation.message, operation.time_limit, options)
+        if kind is Tell:  # a mailbox dies with the process, so a tell waits until it is handled
+            return Ask(operation.ref, operation.message, math.inf, options)
+        return Ask(operation.ref, operation.message, operation.time_limit, options)
+
+    def _handled(self, effect: Any) -> Program[Any, Any]:
+        for kind, function in self._handlers.items():
+            if isinstance(effect, kind):
+                answer = function(effect)
+                return answer if is_program(answer) else free_call(_returning, answer)
+        raise UnhandledEffect(effect)
+
+
+def _returning(answer: object) -> object:
+    """Return what a handler has returned, for `free_call` to await."""
+    return answer
+
+
+def _needs_no_arguments(cls: type[Any]) -> bool:
+    try:
+        signature(cls).bind()
+    except TypeError:
+        return False
+    return True
+
+
+def _with_id(options: SendOptions | None, key: str) -> SendOptions:
+    if options is None:
+        return SendOptions(id=key)
+    return options if options.id else replace(options, id=key)
+
+
+def _unstorable(step: Step, refusal: Unencodable) -> str:
+    return (
+        f"the step `{step.text}` has had its effect, but its outcome cannot be stored: "
+        f"{refusal.reason}; the next process performs the step again, with the same key"
+    )
+
+
+def _outcome_of_tell(step: Step, error: object) -> Exit[None, Any]:
+    """Return the outcome of a tell: as elsewhere, only a full mailbox is an error of the sender."""
+    if isinstance(error, MailboxFull):
+        return Died(error)
+    if error is not None:
+        text = "the message of the step %s, `%s`, was not handled: %s"
+        LOG.error(text, step.key, step.text, error_text(error))
+    return Succeeded(None)
+
+
+def error_of(outcome: Exit[Any, Any]) -> Any:
+    """Return the failure or the defect of an exit, or None."""
+    if isinstance(outcome, FailedWith):
+        return outcome.error
+    if isinstance(outcome, Died):
+        return outcome.defect
+    return None
+
+
+def with_traceback_of(original: BaseException | None, decoded: Any) -> Any:
+    """Give a decoded error, and its causes, the frames of the exceptions that they were."""
+    copy = decoded
+    for _ in range(_LONGEST_CHAIN):
+        if original is None or not isinstance(copy, BaseException):
+            break
+        BaseException.with_traceback(copy, original.__traceback__)
+        original = _cause_of(original)
+        copy = _cause_of(copy)
+    return decoded
+
+
+def _cause_of(error: BaseException) -> BaseException | None:
+    return error.cause if isinstance(error, HandlerFailed) else error.__cause__

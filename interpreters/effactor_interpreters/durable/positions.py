@@ -1,0 +1,136 @@
+"""Positions: where in a run something begins, in terms that survive harmless changes of code.
+
+A position is the path of a branch and a number. `2` is the third thing that the program begins, and
+`2.1.0` is the first thing in branch 1 of that group. Steps, sleeps, waits for signals, groups and
+forks take a number.
+
+Timeouts, the pauses of schedules and random draws take none, so that adding one moves no step. They
+are named after the number that comes next, with a mark and a count: `2~0` is the first pause before
+`2`. Positions are a file format, and part of each step's key.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Any, Final, Protocol, final
+
+from effactor.programs._program import Block, FlatMap, Pure
+from effactor_interpreters.fibers.branches import Branches
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._program import Program
+    from effactor_interpreters.durable.events import Entry, EntryKind
+    from effactor_interpreters.runtime.world import Timer
+
+PAUSE: Final = "~"
+TIMEOUT: Final = "^"
+RANDOM: Final = "r"
+UUID: Final = "u"
+
+_LONGEST_PATH: Final = 60  # characters; a longer one is replaced by its digest
+
+
+class BranchOwner(Protocol):
+    """The run of a branch."""
+
+    def begin_branches(
+        self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
+    ) -> Entry:
+        """Begin a group or a fork."""
+        ...
+
+    def begin_timeout(
+        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
+    ) -> Timer:
+        """Begin a timeout."""
+        ...
+
+    def raised(self, error: BaseException) -> None:
+        """Learn that the program's own code has raised an exception."""
+
+    def never_started(self, program: Program[Any, Any, Any]) -> None:
+        """Learn that a fork was interrupted before its first turn."""
+
+
+@final
+class NumberedBranch:
+    """A branch of a run, and how far it has come."""
+
+    __slots__ = ("_marks", "_number", "_owner", "_path", "_program")
+
+    def __init__(
+        self, owner: BranchOwner, path: str = "", program: Program[Any, Any, Any] | None = None
+    ) -> None:
+        self._owner = owner
+        self._path = path
+        self._program = program  # until `take_call`
+        self._number = 0
+        self._marks: dict[str, int] = {}  # how often each was used since the last number
+
+    @property
+    def next_position(self) -> str:
+        """The position that the next numbered thing will have."""
+        return f"{self._path}{self._number}"
+
+    def take_position(self) -> str:
+        """Return the next position, and advance."""
+        position = self.next_position
+        self._number += 1
+        self._marks.clear()
+        return position
+
+    def take_marked(self, mark: str) -> str:
+        """Return the name of something that takes no number."""
+        count = self._marks.get(mark, 0)
+        self._marks[mark] = count + 1
+        return f"{self.next_position}{mark}{count}"
+
+    def take_call(self) -> object | None:
+        """Return, once, the call that this branch is: what tells it from an equal sibling."""
+        program: Any = self._program
+        self._program = None
+        while program is not None:
+            if type(program) is Block:
+                block: Any = program
+                return [block.function.function.__name__, block.args, block.kwargs]
+            source = getattr(program, "source", None)
+            if type(program) is FlatMap and isinstance(source, Pure):  # as `traverse` makes them
+                item: Any = source
+                return [item.value]
+            program = source
+        return None
+
+    # ------------------------------------------------------------ what the engine reports
+
+    def group(self, name: str, concurrency: int | None) -> Branches:
+        """Begin a group of branches."""
+        entry = self._owner.begin_branches(self, "group", name, concurrency)
+        return Branches(entry.concurrency, partial(_child, self._owner, entry.position))
+
+    def fork(self, program: Program[Any, Any, Any]) -> NumberedBranch:
+        """Begin a fork, and return its branch."""
+        path = self._owner.begin_branches(self, "fork", "fork", None).position
+        return _child(self._owner, path, 0, program)
+
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> Timer:
+        """Begin a timeout."""
+        return self._owner.begin_timeout(self, seconds, expire)
+
+    def raised(self, error: BaseException) -> None:
+        """Learn that the program's own code has raised an exception."""
+        self._owner.raised(error)
+
+    def never_started(self, program: Program[Any, Any, Any]) -> None:
+        """Learn that this fork was interrupted before its first turn."""
+        self._owner.never_started(program)
+
+
+def _child(
+    owner: BranchOwner, parent: str, index: int, program: Program[Any, Any, Any]
+) -> NumberedBranch:
+    if len(parent) > _LONGEST_PATH:
+        parent = blake2b(parent.encode(), digest_size=10).hexdigest()
+    return NumberedBranch(owner, f"{parent}.{index}.", program)

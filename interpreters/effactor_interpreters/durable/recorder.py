@@ -1,0 +1,209 @@
+"""`Recorder`: writes down the reaction to each event, and compares it with the stored one.
+
+The rule: **at each event, a replay must begin exactly what the journal has begun, each thing at its
+position. It must cancel the same things, give each signal to the same wait, and must not end.**
+Otherwise the run is stuck. A reaction that is not settled is a lower bound: code may add to it.
+
+Rejected:
+
+* Keys made of a step's content. Swapped equal steps exchanged their outcomes, and a step that was
+  spelled differently while in flight got a new key, and so had its effect twice.
+* Comparing only outcomes. A step that was inserted before a wait was performed by old runs, and an
+  exception in new code ran their compensations.
+* Comparing the whole journal at once. A step that began later than its stored outcome came would be
+  performed again.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple, final
+
+from effactor_interpreters.durable.events import Entry, Event, Reaction
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+_NOTHING: Final = "nothing"
+_WAY_OUT: Final = "restore the code, and put the change behind free_patched"
+
+
+class Difference(NamedTuple):
+    """The first place at which the code does not do what the journal has."""
+
+    position: str
+    stored: str
+    found: str
+
+    def describe(self) -> str:
+        """Say it in a sentence, with the way out."""
+        place = f"at position {self.position} " if self.position else ""
+        return f"{place}its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
+
+
+class _Start(NamedTuple):
+    """The first entry of a branch, without its position."""
+
+    name: str
+    digest: str
+    branch: str
+
+
+@final
+class Recorder:
+    """Follows one run from event to event.
+
+    Attributes:
+        stored: What the journal has for the current event.
+        found: What the program has done since that event.
+    """
+
+    def __init__(self, journal: Sequence[Event]) -> None:
+        self._journal = journal
+        self._event = journal[0]
+        self._swapped: Entry | None = None
+        self._patches: dict[str, bool] = {}
+        self.stored: Reaction = Reaction()
+        self.found: Reaction = Reaction()
+
+    def start(self, event: Event) -> None:
+        """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
+        self._event = event
+        self.stored = Reaction() if event.reaction == "{}" else Reaction.loads(event.reaction)
+        self.found = Reaction()
+
+    def forget_journal(self) -> None:
+        """Free the memory of the journal after the replay: a run may wait for weeks."""
+        for name in self._stored_patches:
+            self._patches.setdefault(name, True)
+        self._journal = ()
+        vars(self).pop("_branch_starts", None)
+
+    # ------------------------------------------------------------ what the program does
+
+    def begin(self, entry: Entry, described: Callable[[Entry], Entry] | None = None) -> Entry:
+        """Note that something begins; return the stored entry if it is the same thing.
+
+        Args:
+            entry: Its compared parts.
+            described: Adds the parts for readers, which a replay need not compute.
+        """
+        stored = self.stored.begun.get(entry.position)
+        if stored is not None and _is_same(stored, entry):
+            if entry.branch != stored.branch and _start_of(entry) in self._branch_starts:
+                self._swapped = stored
+            entry = stored
+        elif described is not None:
+            entry = described(entry)
+        self.found.begun[entry.position] = entry
+        return entry
+
+    def cancel(self, position: str) -> None:
+        """Note that the program no longer waits for something."""
+        if self.found.begun.pop(position, None) is None:
+            self.found.cancelled.append(position)
+
+    def has_skipped(self, pause: str, next_position: str) -> bool:
+        """Tell whether the run has continued from here without a pause that the code now has."""
+        return pause not in self.stored.begun and next_position in self.stored.begun
+
+    def patched(self, name: str) -> bool:
+        """Answer `free_patched`."""
+        if name not in self._patches:
+            is_patched = not self._event.is_settled or name in self._stored_patches
+            self._patches[name] = is_patched
+            if is_patched:
+                self.found.patches.append(name)
+        return self._patches[name]
+
+    @cached_property
+    def _stored_patches(self) -> list[str]:
+        return [name for reaction in self._reactions_with("patches") for name in reaction.patches]
+
+    @cached_property
+    def _branch_starts(self) -> set[_Start]:
+        reactions = self._reactions_with("branch")
+        entries = (entry for reaction in reactions for entry in reaction.begun.values())
+        return {_start_of(entry) for entry in entries if entry.branch}
+
+    def _reactions_with(self, name: str) -> Iterator[Reaction]:
+        """Decode only the few reactions that may have a field of this name."""
+        marker = f'"{name}":'
+        return (Reaction.loads(it.reaction) for it in self._journal if marker in it.reaction)
+
+    # ------------------------------------------------------------ the comparison
+
+    def difference(self, texts: Callable[[str], str], does: Callable[[], str]) -> Difference | None:
+        """Compare the finished reaction with the stored one.
+
+        Args:
+            texts: Returns the text of what has begun at a position.
+            does: Says what the program does now, such as "waits for signal 'go'".
+        """
+        stored = self.stored
+        found = self.found
+        if self._swapped is not None:
+            swapped = "has exchanged it with another branch that begins in the same way"
+            return Difference(self._swapped.position, f"`{self._swapped.text}`", swapped)
+        if stored == found:
+            return None
+        return next(self._differences(texts, does), None)
+
+    def _differences(
+        self, texts: Callable[[str], str], does: Callable[[], str]
+    ) -> Iterator[Difference]:
+        stored = self.stored
+        found = self.found
+        event = self._event
+        is_settled = event.is_settled
+        if is_settled and found.was_ignored != stored.was_ignored:
+            waits = "does not wait for that" if found.was_ignored else "still waits for that"
+            yield Difference(event.key, f"the end of `{event.what}`", waits)
+        for position, entry in found.begun.items():
+            had = stored.begun.get(position)
+            if had is None and is_settled:
+                yield Difference(position, self._instead_of(position), f"begins `{entry.text}`")
+            elif had is not None and had is not entry:
+                yield _changed(had, entry)
+        for position, had in stored.begun.items():
+            if position not in found.begun:
+                yield Difference(position, f"`{had.text}`", does())
+        for position in sorted(set(stored.cancelled) - set(found.cancelled)):
+            yield Difference(position, f"cancelled `{texts(position)}`", "does not cancel it")
+        for position, number in stored.received.items():
+            if found.received.get(position) != number:
+                given = f"given the signal of event {number} to this wait"
+                yield Difference(position, given, "does not")
+        if not is_settled:
+            return
+        for position in sorted(set(found.cancelled) - set(stored.cancelled)):
+            yield Difference(position, f"`{texts(position)}`", f"cancels it, and {does()}")
+        for position in sorted(found.received.keys() - stored.received.keys()):
+            yield Difference(position, "a wait without a signal", "gives it one")
+        if found.has_ended != stored.has_ended:
+            yield Difference("", "an end" if stored.has_ended else "no end", does())
+
+    def _instead_of(self, position: str) -> str:
+        """Name what the journal has in the same branch, such as a pause, where this is missing."""
+        path = position.rpartition(".")[0]
+        for other, entry in self.stored.begun.items():
+            if other.rpartition(".")[0] == path and other not in self.found.begun:
+                return f"`{entry.text}`"
+        return _NOTHING
+
+
+def _changed(stored: Entry, found: Entry) -> Difference:
+    if stored.text != found.text:
+        return Difference(stored.position, f"`{stored.text}`", f"begins `{found.text}`")
+    if stored.name != found.name:
+        return Difference(stored.position, f"`{stored.name}`", f"begins `{found.name}`")
+    # The texts are shortened, and have no hidden fields and no id of a message.
+    return Difference(stored.position, f"`{stored.text}`", "begins it with other arguments")
+
+
+def _is_same(stored: Entry, found: Entry) -> bool:
+    return stored.digest == found.digest and stored.name == found.name and stored.kind == found.kind
+
+
+def _start_of(entry: Entry) -> _Start:
+    return _Start(entry.name, entry.digest, entry.branch)

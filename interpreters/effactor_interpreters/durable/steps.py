@@ -1,0 +1,171 @@
+"""Steps: the operations whose outcomes are stored, and what a replay compares of each."""
+
+from __future__ import annotations
+
+import inspect
+from functools import lru_cache, partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from effactor._quoting import class_of, quoted
+from effactor.programs._effects import Perform
+from effactor.programs._environment import Call
+from effactor.programs._lifecycle import Join, Lookup, Stop
+from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor.topics._operations import Publish, Subscribers
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._operation import Operation
+    from effactor_interpreters.storage.values import Values
+
+_ARGUMENTS_WIDTH: Final = 2000  # characters that the arguments of a step have for readers
+_SHOWN_ARGUMENTS: Final = 20
+
+
+class Step(NamedTuple):
+    """A step that an engine is to perform.
+
+    Attributes:
+        position: Its place in the run.
+        key: The idempotency key: run, seed and position.
+        operation: What to perform.
+        text: For readers.
+        trace: The headers of its trace; empty without tracing.
+    """
+
+    position: str
+    key: str
+    operation: Operation[Any, Any]
+    text: str
+    trace: dict[str, str]
+
+
+class Identity(NamedTuple):
+    """What makes two steps the same step.
+
+    Attributes:
+        name: Such as "call charge".
+        arguments: The values of which the digest is made.
+    """
+
+    name: str
+    arguments: object
+
+
+class _Invocation(NamedTuple):
+    """A function with all of its arguments, also those of a `partial`."""
+
+    function: Callable[..., Any]
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+
+def _unwrapped(function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _Invocation:
+    while class_of(function) is partial:
+        args = (*function.args, *args)
+        kwargs = function.keywords | kwargs
+        function = function.func
+    return _Invocation(function, args, kwargs)
+
+
+@lru_cache(maxsize=1024)
+def _signature_of_function(function: Callable[..., Any], *, is_method: bool) -> inspect.Signature:
+    signature = inspect.signature(function)
+    parameters = list(signature.parameters.values())
+    if is_method and parameters and parameters[0].kind is not inspect.Parameter.VAR_POSITIONAL:
+        return signature.replace(parameters=parameters[1:])
+    return signature
+
+
+def _signature(function: Callable[..., Any]) -> inspect.Signature:
+    """Return the signature, which takes long to compute; never cache the object of a method."""
+    if inspect.ismethod(function):
+        return _signature_of_function(function.__func__, is_method=True)
+    if inspect.isfunction(function) or inspect.isclass(function):
+        return _signature_of_function(function, is_method=False)
+    return inspect.signature(function)
+
+
+def _bound(invocation: _Invocation) -> inspect.BoundArguments | None:
+    """Match arguments and parameters; None if the function has no signature, or they do not fit."""
+    try:
+        return _signature(invocation.function).bind(*invocation.args, **invocation.kwargs)
+    except (TypeError, ValueError):
+        return None
+
+
+def _identify_invocation(invocation: _Invocation, values: Values) -> Identity:
+    function, args, kwargs = invocation
+    if kwargs and (bound := _bound(invocation)) is not None:
+        # As positions, so that neither the spelling nor the name of a parameter counts.
+        args = bound.args
+        kwargs = bound.kwargs
+    if (shared_as := values.shared_name(function)) is not None:
+        return Identity(shared_as, [args, kwargs])
+    name = getattr(function, "__name__", None)
+    if not isinstance(name, str) or name == "<lambda>":
+        # No name says what it does. So it must be a value, or the digest refuses it.
+        return Identity(class_of(function).__name__, [args, kwargs, function])
+    owner = values.shared_name(getattr(function, "__self__", function))
+    return Identity(name if owner is None else f"{owner}.{name}", [args, kwargs])
+
+
+def _identify_call(call: Call[Any], values: Values) -> Identity:
+    called = _identify_invocation(_unwrapped(call.function, call.args, call.kwargs), values)
+    return Identity(f"call {called.name}", called.arguments)
+
+
+def _message_and_id(send: Ask[Any, Any] | Tell | AskEphemeral[Any, Any]) -> object:
+    return [send.message, None if send.options is None else send.options.id]
+
+
+def _identify_send(send: Ask[Any, Any] | Tell, values: Values) -> Identity:
+    verb = "tell" if isinstance(send, Tell) else "ask"
+    name = f"{verb} {send.ref.path} {values.name(class_of(send.message))}"
+    return Identity(name, _message_and_id(send))
+
+
+def _identify_ephemeral_ask(ask: AskEphemeral[Any, Any], values: Values) -> Identity:
+    actor = _identify_invocation(_unwrapped(ask.actor, (), {}), values)
+    return Identity(f"ask a new {actor.name}", [actor.arguments, _message_and_id(ask)])
+
+
+def _identify_effect(perform: Perform[Any, Any], values: Values) -> Identity:
+    return Identity(f"perform {values.name(class_of(perform.effect))}", perform.effect)
+
+
+STEPS: Final[dict[type[Any], Callable[[Any, Values], Identity]]] = {
+    Ask: _identify_send,
+    Tell: _identify_send,
+    AskEphemeral: _identify_ephemeral_ask,
+    Call: _identify_call,
+    Perform: _identify_effect,
+    Publish: lambda it, _: Identity(f"publish {it.topic.name}", [it.message, it.key]),
+    Subscribers: lambda it, _: Identity(f"subscribers of {it.topic.name}", None),
+    Lookup: lambda it, _: Identity(f"look up {it.path}", None),
+    Stop: lambda it, _: Identity(f"stop {it.ref.path}", it.mode),
+    Join: lambda it, _: Identity(f"join {it.ref.path}", None),
+}
+"""For each class of operation that is a step, the function that identifies one."""
+
+
+def shown_arguments(operation: Any) -> dict[str, str]:
+    """Return the texts of a step's arguments by parameter name; at most about 2 kB in all."""
+    arguments = _named_arguments(operation)
+    names = list(arguments)[:_SHOWN_ARGUMENTS]
+    return {name: quoted(arguments[name], _ARGUMENTS_WIDTH // len(names)) for name in names}
+
+
+def _named_arguments(operation: Any) -> dict[str, Any]:
+    kind = class_of(operation)
+    if kind is Perform:
+        return {"effect": operation.effect}
+    if kind in {Ask, Tell, AskEphemeral, Publish}:
+        return {"message": operation.message}
+    if kind is not Call:
+        return {}
+    invocation = _unwrapped(operation.function, operation.args, operation.kwargs)
+    if (bound := _bound(invocation)) is not None:
+        return bound.arguments
+    return {str(index): each for index, each in enumerate(invocation.args)} | invocation.kwargs

@@ -1,0 +1,136 @@
+"""`Timers`: the open sleeps, pauses and timeouts of one run.
+
+Lengths are not stored. An open timer has the length in the current code, counted from the event at
+which it began. One that has fired stays fired.
+
+Rejected: stored due times. A `timeout(1)` that is moved from a step to the whole program, as
+`timeout(500)`, would inherit the one second, and fail the run.
+"""
+
+from __future__ import annotations
+
+import heapq
+from dataclasses import dataclass
+from itertools import count
+from typing import TYPE_CHECKING, NamedTuple, final
+
+from effactor_interpreters.durable.events import TimeoutRank, Wait
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+
+@final
+@dataclass(slots=True, eq=False)
+class RunTimer:
+    """A timer of a run.
+
+    Attributes:
+        key: Its name, which is unique in the run.
+        position: What its event stores. Several timeouts can begin at one position.
+        seconds: Its length.
+        due: In seconds since 1970.
+        is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
+        fire: Lets the program continue.
+        timers: The timers of its run.
+    """
+
+    key: str
+    position: str
+    seconds: float
+    due: float
+    is_timeout: bool
+    fire: Callable[[], None]
+    timers: RunTimers
+
+    @property
+    def text(self) -> str:
+        """Its text for readers."""
+        return f"timer {float(self.seconds)} s"
+
+    def cancel(self) -> None:
+        """Make sure that it never fires."""
+        self.timers.remove(self)
+
+
+class _Queued(NamedTuple):
+    due: float
+    order: int  # timers that are due together fire in the order in which they began
+    timer: RunTimer
+
+
+@final
+class RunTimers:
+    """The open timers of a run, in the order in which they are due."""
+
+    def __init__(self) -> None:
+        self._open: dict[str, RunTimer] = {}
+        self._timeouts: dict[str, list[RunTimer]] = {}  # by position, the outermost first
+        self._heap: list[_Queued] = []  # it also has closed ones, until they reach the top
+        self._order = count()
+
+    def __iter__(self) -> Iterator[RunTimer]:
+        return iter(self._open.values())
+
+    def add(self, timer: RunTimer) -> None:
+        """Open a timer."""
+        self._open[timer.key] = timer
+        if timer.is_timeout:
+            self._timeouts.setdefault(timer.position, []).append(timer)
+        heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
+
+    def remove(self, timer: RunTimer) -> None:
+        """Close a timer, unless it is closed."""
+        if self._open.pop(timer.key, None) is not None and timer.is_timeout:
+            self._timeouts[timer.position].remove(timer)
+            if not self._timeouts[timer.position]:
+                del self._timeouts[timer.position]
+
+    def is_open(self, timer: RunTimer) -> bool:
+        """Tell whether a timer has neither fired nor been cancelled."""
+        return timer.key in self._open
+
+    def begin_anew(self, now: float) -> None:
+        """Count each open timer from now."""
+        self._heap.clear()
+        for timer in self._open.values():
+            timer.due = now + timer.seconds
+            heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
+
+    def next_due(self) -> float | None:
+        """Return the time at which the first timer is due; None if there is none."""
+        while self._heap and not self.is_open(self._heap[0].timer):
+            heapq.heappop(self._heap)
+        return self._heap[0].due if self._heap else None
+
+    def due_by(self, now: float) -> list[RunTimer]:
+        """List the timers that are due, the earliest first. They stay open."""
+        found: list[_Queued] = []
+        while (due := self.next_due()) is not None and due <= now:
+            found.append(heapq.heappop(self._heap))
+        for queued in found:
+            heapq.heappush(self._heap, queued)
+        return [queued.timer for queued in found]
+
+    def rank_of(self, timeout: RunTimer) -> TimeoutRank:
+        """Say which of the open timeouts at its position this one is."""
+        siblings = self._timeouts[timeout.position]
+        return TimeoutRank(siblings.index(timeout), len(siblings), timeout.seconds)
+
+    def find_sleep(self, position: str) -> RunTimer | None:
+        """Find the sleep or pause of a stored event."""
+        return self._open.get(position)
+
+    def find_timeout(self, position: str, stored: TimeoutRank) -> RunTimer | None:
+        """Find the timeout of a stored event, although the code may have added or removed some."""
+        siblings = self._timeouts.get(position)
+        if siblings is None:
+            return None
+        if len(siblings) == stored.total:
+            return siblings[stored.rank]
+        equally_long = [timer for timer in siblings if timer.seconds == stored.seconds]
+        return (equally_long or siblings)[-1]
+
+    def waits(self) -> Iterator[Wait]:
+        """List the open timers for readers."""
+        return (Wait(timer.position, "timer", timer.text, timer.due) for timer in self)
